@@ -12,8 +12,8 @@ put a subclass in its place while they run, with `using`: see commands/framework
 import re
 from collections.abc import Iterator
 from contextlib import contextmanager
-from shlex import quote
 from typing import Any, NamedTuple
+lazy from shlex import quote
 
 # The other programs that we suggest. If dqshell was started with sudo, the first group is run as root, the second as
 # the account that dqshell runs as, and the third without sudo. See also `tool_command`.

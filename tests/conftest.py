@@ -118,9 +118,9 @@ def _no_object_in_a_message(_messages_with_objects: list[str]) -> Iterator[None]
 @pytest.fixture(autouse=True)
 def _no_query_of_an_earlier_test() -> None:
     """While a process discards the result of an interrupted query, its commands leave out the quorum check."""
-    from dqshell.driver.quirks import cut_results
+    from dqshell.driver.node import open_reads
 
-    cut_results._unfinished.clear()
+    open_reads.discarded.clear()
 
 
 def _ports() -> range:

@@ -13,27 +13,27 @@ import os
 import re
 import stat
 from collections.abc import Container, Sequence
-from copy import copy
 from itertools import pairwise
+lazy from copy import copy
 
 import click
 
-from ..commands.framework.call import Call, early_console
 from ..commands.framework.catalog import ALIASES, COMMANDS, split, take_word
-from ..commands.framework.options import is_address, is_to_be_run, sql_options, sqlite3_options
-from ..commands.framework.other_tools import FOREIGN_COMMANDS, LEADING_WORDS
-from ..commands.framework.parsing import ORDER, OVERRIDDEN, Command, option_words, options_of, peek
-from ..commands.framework.unknown_words import NO_GUESS, check_words, mistaken_command
-from ..config import settings
-from ..driver.routing.cluster_cache import Databases
 from ..errors import ConfigurationError, Error, InterfaceError
 from ..errors.bugs import unforeseen
 from ..errors.facts import CUT_SHORT
-from ..repl import opening
 from ..shell_command import UserChoices
 from ..system.environment import Environment
 from .reporter import Reporter
+lazy from ..commands.framework.call import Call, early_console
 lazy from ..commands.framework.help import explanation
+lazy from ..commands.framework.options import is_address, is_to_be_run, sql_options, sqlite3_options
+lazy from ..commands.framework.other_tools import FOREIGN_COMMANDS, LEADING_WORDS
+lazy from ..commands.framework.parsing import ORDER, OVERRIDDEN, Command, option_words, options_of, peek
+lazy from ..commands.framework.unknown_words import NO_GUESS, check_words, mistaken_command
+lazy from ..config import settings
+lazy from ..driver.routing.cluster_cache import Databases
+lazy from ..repl import opening
 
 
 class Invocation:

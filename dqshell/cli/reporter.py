@@ -15,15 +15,15 @@ from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager, suppress
 from functools import cached_property
 
-from ..commands.framework.call import Call
-from ..commands.framework.parsing import ORDER
-from ..driver.node.exchange import TRACE_VARIABLE, Exchange
 from ..errors import ConfigurationError, bugs
 from ..errors.bugs import unforeseen
 from ..errors.classes import Cancelled, reason_of
-from ..output.console import Console
 from ..system.interrupts import note
+lazy from ..commands.framework.call import Call
+lazy from ..commands.framework.parsing import ORDER
+lazy from ..driver.node.exchange import TRACE_VARIABLE, Exchange
 lazy from ..driver.node.trace import TraceFile
+lazy from ..output.console import Console
 lazy from .bug_report import BugReports
 lazy from .debug_log import showing_log
 

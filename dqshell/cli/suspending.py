@@ -23,10 +23,10 @@ from collections.abc import Callable
 from contextlib import ExitStack
 lazy from subprocess import Popen
 
-from ..driver.quirks.cut_results import is_discarding
-from ..driver.sessions.background import Keeper, blocks_writers, readers
+from ..driver.node.open_reads import blocks_writers, is_discarding, readers
 from ..errors.classes import Cancelled, reason_of
 from ..system import clock, interrupts
+lazy from ..driver.sessions.background import Keeper
 
 _NOTICE_AFTER_SECONDS = 0.5
 _HARM = "a query that stays open can harm the node"
@@ -66,7 +66,7 @@ class SuspendHandler:
         `_asked` is tested again and again, because `_on_continue` may reset it at any moment.
         """
         with ExitStack() as locks:  # so that no other thread begins a read on these sessions
-            keepers = readers()
+            keepers: list[Keeper] = readers()
             for keeper in keepers:
                 locks.enter_context(keeper)
                 if keeper.is_reentered:  # the signal has interrupted a use of this connection

@@ -33,9 +33,8 @@ from ..errors import (
     OperationalError,
     ProgrammingError,
 )
-from ..wire.messages import SPARE, STANDBY, VOTER, Server, ServerInfo
-from .node.connection import Connection
-from .routing.network import Limits, Listener, Network
+lazy from ..wire.messages import SPARE, STANDBY, VOTER, Server, ServerInfo
+lazy from .node.connection import Connection
 lazy from .pep249.connection import Cursor, DatabaseConnection, InternalError, Warning
 lazy from .pep249.interface import (
     BINARY,
@@ -53,6 +52,7 @@ lazy from .pep249.interface import (
     connect,
     run_transaction,
 )
+lazy from .routing.network import Limits, Listener, Network
 lazy from .routing.reply import Result
 lazy from .sessions.session import Session
 

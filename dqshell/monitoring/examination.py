@@ -19,7 +19,6 @@ from ..cluster.status import leftover
 from ..cluster.status.application_health import MemberFindings, judge
 from ..cluster.status.application_members import Membership, add_states, names_in
 from ..cluster.status.cluster_view import View
-from ..cluster.status.elections_result import ElectionsResult
 from ..cluster.status.health import Health, first_of
 from ..cluster.status.health_findings import HealthFindings
 from ..driver import Network
@@ -27,6 +26,7 @@ from ..driver.routing.advice.finding import Finding
 from ..wording import on_one_line
 from .context import CheckScope, CommandContext
 from .local_node import add_local_causes, add_local_faults
+lazy from ..cluster.status.elections_result import ElectionsResult
 lazy from .database_content import read_database
 lazy from .local_certificates import add_certificate_faults
 

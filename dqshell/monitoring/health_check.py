@@ -14,10 +14,8 @@ from functools import partial
 
 from ..cluster.status.cluster_probe import probe
 from ..cluster.status.cluster_view import View
-from ..cluster.status.elections_result import ElectionsResult
 from ..cluster.status.health import GREEN, UNKNOWN, Health
 from ..cluster.status.health_findings import HealthFindings
-from ..cluster.status.lookup import missing_majority
 from ..cluster.status.poller import ClusterPoller
 from ..cluster.status.target import Target, reusing_connections
 from ..driver.routing.advice.finding import Finding
@@ -32,6 +30,8 @@ from .context import CheckScope, CommandContext
 from .examination import Examination, gather
 lazy from ..cluster.readiness import roll_call
 lazy from ..cluster.readiness.write_probe import prove_write
+lazy from ..cluster.status.elections_result import ElectionsResult
+lazy from ..cluster.status.lookup import missing_majority
 lazy from .caught_up import LocalWrite, who_has_caught_up
 lazy from .prove import prove_quorum
 
@@ -66,6 +66,7 @@ class HealthOptions:
 
 
 type _LocalWrite = LocalWrite  # a field of that type would load the roll call
+type _Proof = ElectionsResult  # likewise
 
 
 @dataclass
@@ -90,7 +91,7 @@ class HealthResult:
 
     options: HealthOptions
     examination: Examination
-    proof: ElectionsResult | None
+    proof: _Proof | None
     write: WriteTest
 
     @property

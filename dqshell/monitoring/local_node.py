@@ -16,18 +16,14 @@ from contextlib import suppress
 from functools import partial
 from time import time
 
-from .. import applications
 from ..cluster.status.cluster_probe import probe_nodes
 from ..cluster.status.cluster_view import Node, View
 from ..cluster.status.health_findings import HealthFindings
-from ..cluster.status.naming import id_text
 from ..cluster.status.poller import STEP_TIMEOUT_SECONDS
-from ..cluster.status.restart_advice import advise_restart
 from ..driver.routing.advice.finding import Finding
 from ..driver.routing.advice.next_steps import choose
 from ..errors import ConfigurationError, Error, Interrupted
 from ..node_data.places.data_owner import Owner
-from ..node_data.places.disk import disk_faults, dropped_files, emptied_files
 from ..node_data.places.local_directories import (
     directory_of_application,
     folder_of_servers,
@@ -37,11 +33,15 @@ from ..node_data.places.local_directories import (
     why_left_behind_at,
 )
 from ..shell_command import shell_command
-from ..system.atomic_file import explained
 from .context import CheckScope, CommandContext
+lazy from .. import applications
+lazy from ..cluster.status.naming import id_text
+lazy from ..cluster.status.restart_advice import advise_restart
 lazy from ..node_data.inspection.causes import causes
 lazy from ..node_data.places.data_places import find_data
+lazy from ..node_data.places.disk import disk_faults, dropped_files, emptied_files
 lazy from ..sandbox.node import installed_version
+lazy from ..system.atomic_file import explained
 
 _MAX_JOIN_SECONDS = 60.0
 

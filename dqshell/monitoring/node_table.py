@@ -8,11 +8,10 @@ included. There are three forms:
     a given format  always the same columns, those of `_row`
 """
 
-import json
 from collections.abc import Iterator, Sequence
+lazy import json
 
 from ..cluster.planning.drain_records import with_recorded_drains
-from ..cluster.status.absences import briefly_about
 from ..cluster.status.agreement import disagreements, outdated
 from ..cluster.status.cluster_probe import probe
 from ..cluster.status.cluster_view import Node, View
@@ -20,13 +19,14 @@ from ..cluster.status.lookup import patiently, probe_majority, unconfirmed, why_
 from ..cluster.status.naming import id_text
 from ..cluster.status.target import Target
 from ..driver.routing.advice.absent import Presence
-from ..driver.routing.advice.next_steps import no_leader_error
-from ..driver.routing.countdown import Countdown
 from ..errors.classes import ConnectionLost, NoLeader, NotSent
 from ..output.console import Cell, Console
 from ..shell_command import shell_command
 from ..wire.messages import SPARE, role_name
 from ..wording import listed_by_role, rank_of_role
+lazy from ..cluster.status.absences import briefly_about
+lazy from ..driver.routing.advice.next_steps import no_leader_error
+lazy from ..driver.routing.countdown import Countdown
 lazy from ..output.fitting import table_width
 
 type Row = dict[str, Cell]
@@ -218,8 +218,9 @@ def _explanations(view: View) -> Iterator[str]:
         if node.address in drained and not node.is_drained:
             health = shell_command("dqshell", "health")
             yield f"{node.address}: drained on this machine, and not undrained yet. For the next step, run `{health}`"
-    silence = briefly_about(view.absent(node for node in view.nodes if node.role is not None), view)
-    if view.leader is not None and silence:  # without a leader, the error says it
+    failed = [node for node in view.nodes if node.role is not None and node.error]
+    # Without a leader, the error says it.
+    if view.leader is not None and failed and (silence := briefly_about(view.absent(failed), view)):
         yield silence
 
 
@@ -241,6 +242,8 @@ def _about_errors(view: View) -> Iterator[str]:
 
     A mismatch, which means that our certificate or transport does not fit, is left to the error below the table.
     """
+    if not any(node.error for node in view.nodes):
+        return
     mismatch = view.outage().mismatch()
     roles_by_error: dict[str, dict[str, str | None]] = {}
     for node in sorted(view.nodes, key=lambda one: rank_of_role(one.role_name)):

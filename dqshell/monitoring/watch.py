@@ -17,6 +17,7 @@ from itertools import takewhile
 from math import inf
 from time import gmtime, localtime, strftime, time
 
+from ..cluster.status import trouble_advice  # noqa: F401, because it is imported only to be loaded
 from ..cluster.status.cluster_view import Node, View
 from ..cluster.status.events import ClusterEvent, ClusterWatch
 from ..cluster.status.health import GREEN

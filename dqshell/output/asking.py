@@ -12,10 +12,10 @@ from ..errors import Refused
 from ..shell_command import UserChoices
 from ..system import clock
 from ..system.environment import Environment
-from ..system.keyboard import END_OF_INPUT
 from .notices import MessageConsole, Verbosity
 lazy from ..driver import Session
 lazy from ..driver.routing.database_names import which_databases
+lazy from ..system.keyboard import END_OF_INPUT
 
 YES = ("y", "yes")
 NO = ("n", "no")

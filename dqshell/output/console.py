@@ -19,7 +19,6 @@ from ..config.settings import Preferences
 from ..driver import ServerInfo
 from ..errors import Error
 from ..render.format_settings import Settings
-from ..render.renderer import Renderer, open_renderer
 from ..system import clock
 from ..system.environment import Environment
 from ..system.interrupts import raise_if_interrupted
@@ -30,6 +29,7 @@ from .error_text import json_line
 from .notices import Verbosity, safe
 lazy from ..cluster.status.agreement import outdated
 lazy from ..driver import Session
+lazy from ..render.renderer import Renderer, open_renderer
 lazy from .fitting import fitted, table_width
 lazy from .output_file import OutputFile
 lazy from .recent import RecentStatement

@@ -10,7 +10,7 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 from ..errors import InterfaceError
-from .value_text import cell_width
+lazy from .value_text import cell_width
 
 # For each mode, what makes its renderer, and the column and row separators that it sets (None leaves them unchanged).
 # In the order in which sqlite3 tries them: an abbreviation selects the first match. The modes after json are our own.

@@ -27,9 +27,8 @@ from prompt_toolkit.output import Output
 
 from ..commands.framework.call import Quit
 from ..commands.prompt.queries import last_statement
+from ..driver.node.open_reads import finish_all
 from ..driver.quirks.cut_results import harmless_end
-from ..driver.routing.database_names import which_databases
-from ..driver.sessions.background import finish_all
 from ..errors.classes import Cancelled
 from ..errors.facts import ExitCode
 from ..output.error_text import shortened
@@ -46,6 +45,7 @@ from .input import as_text, command_in_statement, is_quit, items_of, leaves
 from .paste import drop_rest
 from .runner import Runner
 from .schema_names import matching
+lazy from ..driver.routing.database_names import which_databases
 lazy from .watchers import Background
 
 # In psql, these mean the unfinished statement. Here they would run the one before it again.

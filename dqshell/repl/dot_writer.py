@@ -10,10 +10,10 @@ app.py lets a PromptWriter write these commands, so that the user can type them 
 import shlex
 from collections.abc import Sequence
 
-from ..commands.framework.words import quoted
 from ..commands.framework.writer import ShellWriter
-from ..commands.prompt.dot_catalog import COMMANDS, ClusterCommand
 from ..commands.sql.interpreter import Interpreter
+lazy from ..commands.framework.words import quoted
+lazy from ..commands.prompt.dot_catalog import COMMANDS, ClusterCommand
 
 
 class PromptWriter(ShellWriter):

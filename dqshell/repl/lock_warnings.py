@@ -6,11 +6,11 @@ The line below each result and the toolbar show `WriteLock.text`. If the transac
 
 from collections.abc import Callable, Collection
 
-from .. import applications
 from ..driver.quirks.releases import QUEUES_LATER_WRITES
 from ..driver.sessions.transaction import Lock
 from ..output.progress_line import short_duration
 from ..system import clock
+lazy from .. import applications
 lazy from ..driver import Session
 
 _WARNING_SECONDS = 4.0  # long enough to type COMMIT, and well before LXD counts its members as offline

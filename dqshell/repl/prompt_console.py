@@ -13,7 +13,7 @@ from contextlib import suppress
 from typing import Any
 
 from ..config.setting_keys import FLAG
-from ..driver.quirks.cut_results import is_discarding
+from ..driver.node.open_reads import is_discarding
 from ..driver.quirks.releases import RUNS_ALONE, WAITS_FOR_STATEMENTS
 from ..driver.quirks.restart_marker import KEEP_THE_LEADER
 from ..driver.sessions.further_rows import MeasuredDelete

@@ -20,7 +20,7 @@ from .executor import Executor, check_reads
 from .failures import Failures
 from .position import InputPosition
 from .script import DotCommand, Item
-from .script_file import has_ended, has_writer
+lazy from .script_file import has_ended, has_writer
 
 
 class InputEnd:

@@ -11,9 +11,9 @@ from typing import BinaryIO
 from ..errors import InterfaceError, Interrupted
 from ..output.console import Console
 from ..output.error_text import InputPlace
-from .script_file import MAX_SCRIPT_DEPTH, readable
 lazy from ..output.output_file import OutputFile
 lazy from ..output.progress_line import ProgressLine, size_of
+lazy from .script_file import MAX_SCRIPT_DEPTH, readable
 
 
 class InputPosition:

@@ -22,9 +22,9 @@ from ..sqltext.splitter import IncompleteStatement, SplitStatement, Splitter, Un
 from ..sqltext.statement import Statement
 from ..sqltext.tokens import tokens
 from ..system.interrupts import raise_if_interrupted
-from . import script_file
 lazy from ..render.literals import expression
 lazy from ..system.compression import is_compressed
+lazy from . import script_file
 lazy from .habits import hint_for_psql
 lazy from .other_dialects import DialectDetector
 

@@ -18,7 +18,14 @@ from functools import cached_property, lru_cache
 from itertools import pairwise
 
 from ..errors import ProgrammingError
-from .pragmas import ACTING_PRAGMAS, ANSWERING_PRAGMAS, LOCAL_PRAGMAS, READING_PRAGMAS, SILENT_PRAGMAS, WRITING_PRAGMAS
+from .pragmas import (
+    ACTING_PRAGMAS,
+    ANSWERING_PRAGMAS,
+    LOCAL_PRAGMAS,
+    READING_PRAGMAS,
+    SILENT_PRAGMAS,
+    WRITING_PRAGMAS,
+)
 from .quoting import fold, folded_name
 from .splitter import Splitter, skip_plain_text
 from .statement_target import CHANGING_VERBS, StatementTarget, tables_read, target_of

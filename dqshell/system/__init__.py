@@ -6,4 +6,5 @@ files     atomic_file.py, small_files.py, state_file.py, scratch_folder.py, comp
 users     directories.py, user_files.py, ownership.py: where files belong, also under sudo
 advice    next_step.py: the steps that messages suggest
 sorting   ordering.py
+logging   module_log.py
 """

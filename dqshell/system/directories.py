@@ -16,8 +16,8 @@ finishes the work removes the record for all.
 """
 
 import os
-import pwd
 from contextlib import suppress
+lazy import pwd
 
 from ..shell_command import exact_command
 lazy from .user_files import UserFile

@@ -15,6 +15,7 @@ import errno
 import os
 import stat
 from collections.abc import Callable, Mapping
+from functools import cached_property
 from io import BufferedReader, BufferedWriter, FileIO, TextIOWrapper
 from select import POLLIN, POLLOUT, poll
 from typing import Any, BinaryIO, TextIO
@@ -26,7 +27,7 @@ from ..shell_command import UserChoices
 from . import clock
 from .backlog import Backlog
 from .interrupts import wait
-from .keyboard import Keyboard
+lazy from .keyboard import Keyboard
 
 _PIPE_BUF_BYTES = 4096  # bytes that a pipe accepts without blocking, if it accepts any (PIPE_BUF)
 _BUFFER_BYTES = 1 << 16  # the usual size of a pipe
@@ -70,7 +71,16 @@ class Environment:
         self.stdin_is_terminal = self.stdin.isatty()
         self.stdout_is_terminal = self.stdout.isatty()
         self.stderr_is_terminal = self.stderr.isatty()
-        self.keyboard = Keyboard(0 if stdin is None and self.stdin_is_terminal else None, self.stdin)
+        self._has_own_terminal = stdin is None and self.stdin_is_terminal
+
+    @cached_property
+    def keyboard(self) -> Keyboard:
+        return Keyboard(0 if self._has_own_terminal else None, self.stdin)
+
+    @property
+    def has_keyboard(self) -> bool:
+        """Whether anything has used `keyboard`. If not, no input was collected."""
+        return "keyboard" in vars(self)
 
     def deliver(self) -> None:
         """Flush stdout, and wait for its reader even if the stream is pressed. Raises OSError, Cancelled."""
@@ -226,7 +236,8 @@ class _Input(InputFile):
         super().__init__(target, closefd=target is os.devnull)
 
     def readinto(self, buffer: Any, /) -> int | None:
-        if waiting := self.environment.keyboard.take(len(buffer)):  # input that was collected before a question
+        # Input that was collected before a question comes first.
+        if self.environment.has_keyboard and (waiting := self.environment.keyboard.take(len(buffer))):
             buffer[: len(waiting)] = waiting
             return len(waiting)
         self.environment.stdout.flush()

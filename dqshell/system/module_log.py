@@ -17,13 +17,18 @@ class ModuleLog:
         self._name = name
 
     def debug(self, message: str, *values: object) -> None:
-        if "logging" in sys.modules:
+        if _is_logging_loaded():
             self._logger.debug(message, *values, stacklevel=2)
 
     def info(self, message: str, *values: object) -> None:
-        if "logging" in sys.modules:
+        if _is_logging_loaded():
             self._logger.info(message, *values, stacklevel=2)
 
     @cached_property
     def _logger(self) -> logging.Logger:
         return logging.getLogger(self._name)
+
+
+def _is_logging_loaded() -> bool:
+    """A signal handler or a finalizer may log in the middle of that import, so it is not enough that it has begun."""
+    return hasattr(sys.modules.get("logging"), "getLogger")

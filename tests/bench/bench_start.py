@@ -1,14 +1,14 @@
 """From start to first result. Run it by `./dev bench start`.
 
 `dqshell ... "SELECT 1"` is compared with a bare script that opens a socket and does the same. The commands that scripts
-run most often are compared with a Python that only imports click. Whole processes take turns, and each ratio is taken
-run by run.
+run most often are compared with a Python that only imports click. All figures are CPU times. Whole processes take
+turns, and each ratio is taken run by run.
 """
 
+import resource
 import statistics
 import subprocess
 import sys
-import time
 
 from dqshell.sandbox.local import Sandbox
 from tests.bench import bare, big
@@ -21,11 +21,17 @@ print(1)
 """
 
 
+def cpu_of_children() -> float:
+    """The seconds of CPU time of all child processes that have ended. So the nodes, which still run, do not count."""
+    usage = resource.getrusage(resource.RUSAGE_CHILDREN)
+    return usage.ru_utime + usage.ru_stime
+
+
 def seconds(command: list[str], beginning: str) -> float:
-    """How long a command takes. Its output must have this beginning."""
-    begun = time.perf_counter()
+    """How much CPU time a command takes. Its output must have this beginning."""
+    before = cpu_of_children()
     output = subprocess.run(command, check=True, capture_output=True, text=True).stdout
-    taken = time.perf_counter() - begun
+    taken = cpu_of_children() - before
     assert output.startswith(beginning), output
     return taken
 
@@ -57,9 +63,10 @@ def main() -> None:
         compare(
             {
                 "import click": ([sys.executable, "-c", "import click"], ""),
-                "leader": ([big.PROGRAM, "leader", *servers], "127.0.0.1:"),
-                "health": ([big.PROGRAM, "health", *servers], "green: "),
+                "--help": ([big.PROGRAM, "--help"], "Usage: "),
+                "nodes": ([big.PROGRAM, "nodes", *servers], "1\t127.0.0.1:"),
                 "one query": (shell, "1\n"),
+                "health": ([big.PROGRAM, "health", *servers], "green: "),
             }
         )
 

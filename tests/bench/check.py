@@ -22,12 +22,13 @@ _SHAPES = ("narrow", "wide")
 # The comments name the baseline, and the reason for the limit. A "ceiling" is what the program reaches today, with room
 # for noise. It shows when the program gets slower, but does not claim that it is fast.
 GOALS = {
-    # A bare client, and then a Python that only imports click. These are ceilings, which limit what is imported.
+    # A bare client, and then a Python that only imports click, in CPU time. These limit what is imported.
     "start": [
         ("dqshell ", "ratio", "<=", 3.3 * NOISE),
-        ("leader", "ratio", "<=", 2.1),
-        ("health", "ratio", "<=", 3.2),
-        ("one query", "ratio", "<=", 2.2 * NOISE),
+        ("--help", "ratio", "<=", 1.2),
+        ("nodes", "ratio", "<=", 1.8),
+        ("one query", "ratio", "<=", 1.9),
+        ("health", "ratio", "<=", 2.2),
     ],
     # A dry run of the same command. Tab loads that command and asks the nodes, too, and must do no more than that.
     "tab": [("the slowest", "takes", "<=", 1 * NOISE)],

@@ -20,7 +20,7 @@ from dataclasses import dataclass
 from typing import NamedTuple
 
 from ...driver import Listener, Network
-from ...driver.quirks.cut_results import is_discarding
+from ...driver.node.open_reads import is_discarding
 from ...driver.quirks.releases import WAITS_FOR_STATEMENTS, Releases, is_harmed_by_transfers, needs_lock_for_handover
 from ...driver.quirks.restart_marker import RestartMark, how_to_mend, set_mark
 from ...errors.classes import DatabaseError, NotLeader, Refused, Unavailable

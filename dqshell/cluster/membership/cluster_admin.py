@@ -30,6 +30,7 @@ from ..planning.approval import Approval
 from ..planning.plan import Plan
 from ..planning.policy import Policy
 from ..readiness.roll_call import remove_leftover
+from ..status import trouble_advice  # noqa: F401, because it is imported only to be loaded
 from ..status.cluster_view import View
 from ..status.drain_marker import DrainMarker, read_marker, this_user
 from ..status.poller import ClusterPoller

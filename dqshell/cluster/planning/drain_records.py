@@ -15,24 +15,27 @@ An "early undrain" is one before the node has restarted, so its machine may stil
 file beside the records, whose modification time tells when that was.
 """
 
-import json
 import os
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass
 from functools import partial
 from math import isfinite
-from pathlib import Path
 from time import time
 from typing import Any
 lazy import hashlib
+lazy import json
+lazy from pathlib import Path
 
 from ...driver.routing.cluster_identity import same_cluster
 from ...errors import ConfigurationError, Error
-from ...system import directories, state_file
+from ...system import directories
 from ...wire.messages import ROLE_NAMES, VOTER, ServerInfo
 from ..status.drain_marker import DrainMarker
 from ..status.quorum import Member
+lazy from ...system import state_file
+
+type _Path = Path  # a field of that type would load pathlib, although there is seldom a record
 
 
 @dataclass(eq=False)
@@ -47,7 +50,7 @@ class DrainRecord:
     marker   the weight that the drain has set as its marker; None in a record of an earlier version
     """
 
-    path: Path
+    path: _Path
     id: int
     members: dict[int, str]
     roles: dict[int, tuple[int, int]]
@@ -154,7 +157,8 @@ def new(node: Member, members: Iterable[Member]) -> DrainRecord:
     weight = node.weight
     if weight is None or node.drained:
         weight = 0  # the real weight is unknown: a drain marker is stored in its place, or the node is silent
-    return DrainRecord(_directory() / f"{node.id:x}-{digest(addresses)}.json", node.id, addresses, {}, weight, time())
+    path = Path(_directory(), f"{node.id:x}-{digest(addresses)}.json")
+    return DrainRecord(path, node.id, addresses, {}, weight, time())
 
 
 def digest(addresses: Mapping[int, str]) -> str:
@@ -237,7 +241,7 @@ def forget_early_undrain(node: Member, members: Sequence[Member]) -> None:
 
 def _note_of(node: Member, members: Sequence[Member]) -> Path:
     """The path of the file that records an early undrain of this node."""
-    return _directory() / f"{node.id:x}-{digest({one.id: one.address for one in members})}.undrained"
+    return Path(_directory(), f"{node.id:x}-{digest({one.id: one.address for one in members})}.undrained")
 
 
 @contextmanager
@@ -262,8 +266,9 @@ def _records(prefix: str = "") -> list[DrainRecord]:
     try:
         for name in directories.names(folder):
             if name.startswith(prefix) and name.endswith(".json"):
+                path = Path(folder, name)
                 with suppress(FileNotFoundError, IsADirectoryError, state_file.DamagedState):
-                    records.append(state_file.load(folder / name, partial(_parse, folder / name)))
+                    records.append(state_file.load(path, partial(_parse, path)))
     except NotADirectoryError:
         pass  # as with HOME=/dev/null, where nothing was ever stored
     except OSError as error:
@@ -283,5 +288,5 @@ def _parse(path: Path, facts: Any) -> DrainRecord:
     return DrainRecord(path, int(facts["id"]), members, roles, weight, when, marker)
 
 
-def _directory() -> Path:
-    return Path(directories.state(), "drained")
+def _directory() -> str:
+    return os.path.join(directories.state(), "drained")

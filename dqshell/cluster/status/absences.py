@@ -18,8 +18,6 @@ A list of members is `distinctive` unless it has only a first node, as that of a
 
 from collections.abc import Iterator, Sequence
 
-from ...applications import Application
-from ...applications.member_facts import MemberPhase
 from ...driver import VOTER
 from ...driver.routing.advice.absent import Absent, Presence, health_elsewhere
 from ...driver.routing.advice.finding import Fact, Finding
@@ -28,6 +26,8 @@ from ...shell_command import remote_command, shell_command
 from ...wording import listed, plural
 from .agreement import about
 from .cluster_view import ALONE, Node, View
+lazy from ...applications import Application
+lazy from ...applications.member_facts import MemberPhase
 
 
 def about_absence(node: Node, view: View) -> Finding:

@@ -16,16 +16,16 @@ it. `node.listed_as` is the old address under which that list has a node that ha
 
 from collections.abc import Iterator, Mapping, Sequence
 
-from ...applications import PLAIN
-from ...driver.routing.advice.conflicts import conflict
 from ...driver.routing.advice.finding import Fact, Finding
-from ...driver.routing.advice.next_steps import choose
 from ...driver.routing.cluster_identity import distinctive, keys
 from ...shell_command import remote_command, shell_command
 from ...wire.messages import SPARE, VOTER, ServerInfo, role_name
 from .cluster_view import Node, View, has_own_majority
 from .naming import id_text
-from .stall import with_cure
+lazy from ...applications import PLAIN
+lazy from ...driver.routing.advice.conflicts import conflict
+lazy from ...driver.routing.advice.next_steps import choose
+lazy from .stall import with_cure
 
 
 def about(node: Node, predicate: str, step: str = "", fact: Fact = Fact.FAULT) -> Finding:
@@ -74,6 +74,8 @@ def caveat_about_leader(view: View) -> str:
 def disagreements(view: View) -> list[str]:
     """The `contradictions` as plain sentences, with their next steps."""
     findings = [*about_several_clusters(view), *contradictions(view)]
+    if not findings:
+        return []
     return list(map(str, choose(findings, None if view.leader_is_confirmed else view.outage())))
 
 

@@ -20,17 +20,17 @@ them.
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
-from ...applications import Application
-from ...applications.member_facts import Heartbeat, ListedMember, MemberPhase
 from ...driver.routing.advice.finding import Fact, Finding
 from ...errors.classes import ConfigurationError, reason_of
 from ...wording import counted, listed, plural
 from .absences import how_to_end_evacuation
-from .application_members import Membership, is_same, on_this_machine
+from .application_members import ListedMembers, Membership, SomeApplication, is_same, on_this_machine
 from .cluster_view import Node, View
 from .health_findings import HealthFindings
-from .restart_advice import advise_restart
+lazy from ...applications import Application
+lazy from ...applications.member_facts import Heartbeat, ListedMember, MemberPhase
 lazy from ...driver.transport import certificate
+lazy from .restart_advice import advise_restart
 
 _MAX_NAMED_MEMBERS = 5
 _MIN_CLOCK_OFFSET_SECONDS = 2.0  # a smaller difference may be only the time that the answer took
@@ -51,10 +51,10 @@ class MemberFindings(HealthFindings):
 
     names: Mapping[str, str] = field(default_factory=dict)
     named: list[str] = field(default_factory=list)
-    application: Application | None = None
-    members: list[ListedMember] = field(default_factory=list)
+    application: SomeApplication = None
+    members: ListedMembers = field(default_factory=list)
     mismatched: set[str] = field(default_factory=set)
-    behind: list[ListedMember] = field(default_factory=list)
+    behind: ListedMembers = field(default_factory=list)
     days: dict[str, float] = field(default_factory=dict)
 
     def note_mismatch(self, address: str, text: str, cure: str) -> None:

@@ -12,21 +12,26 @@ from collections.abc import Collection, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
-from ... import applications
-from ...applications import Application
-from ...applications.member_facts import ListedMember, Tables
-from ...data_directory.folders import Folder
 from ...driver import Connection, Network
 from ...errors import DatabaseError, Interrupted
-from ...sqltext.quoting import text_literal
 from ...system import clock
 from ...wire.messages import Open, QuerySql
 from .cluster_view import Node, View
 from .target import Target
+lazy from ... import applications
+lazy from ...applications import Application
+lazy from ...applications.member_facts import ListedMember, Tables
+lazy from ...data_directory.folders import Folder
 lazy from ...driver.routing.databases import exists
+lazy from ...sqltext.quoting import text_literal
 
 _STEP_TIMEOUT_SECONDS = 2.0  # seconds for each step with the leader, if a command can do without the answer
 _MAX_LIST_AGE_SECONDS = 10.0  # seconds for which a command relies on the list that it has read
+
+# Fields of these types would load all applications.
+type SomeApplication = Application | None
+type ListedMembers = list[ListedMember]
+type _Tables = Tables
 
 
 @dataclass
@@ -38,9 +43,9 @@ class Membership:
     is_unread    not even the names of the tables could be read
     """
 
-    application: Application | None
-    tables: Tables = field(default_factory=dict)
-    members: list[ListedMember] = field(default_factory=list)
+    application: SomeApplication
+    tables: _Tables = field(default_factory=dict)
+    members: ListedMembers = field(default_factory=list)
     unchecked: str = ""
     is_unread: bool = False
 

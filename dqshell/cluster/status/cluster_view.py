@@ -21,8 +21,6 @@ from math import inf
 from ...driver.quirks.releases import KEEPS_TRANSACTIONS, KINDS, Releases
 from ...driver.quirks.restart_marker import KEEPS_A_QUERY, RestartMark
 from ...driver.routing.advice.absent import Absent, Presence, Replaced, answer_in, presence_after
-from ...driver.routing.advice.next_steps import no_leader_error
-from ...driver.routing.advice.outage import Outage
 from ...driver.routing.cluster_identity import about_stranger
 from ...driver.routing.probe import NodeReply
 from ...driver.transport.dial import Rejected
@@ -34,10 +32,12 @@ from ...wording import listed
 from .drain_marker import DrainMarker
 from .naming import SELF, id_text, is_ip_address, named_by
 from .quorum import DRAINED_WEIGHT, Member, QuorumState, majority
-from .this_machine import configured_address, is_clone, is_on_this_machine
 lazy from ...applications import Application
 lazy from ...applications.member_facts import MemberState
 lazy from ...data_directory.configuration import StoredMember
+lazy from ...driver.routing.advice.next_steps import no_leader_error
+lazy from ...driver.routing.advice.outage import Outage
+lazy from .this_machine import configured_address, is_clone, is_on_this_machine
 
 BLANK = "a node without data runs at its address"
 ALONE = "it lists itself as the only voter, so it has probably lost its data"

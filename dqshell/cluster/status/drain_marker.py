@@ -15,11 +15,11 @@ A marker is a number in DETAILED_DRAIN_MARKERS, with three parts:
 """
 
 import os
-import pwd
 from contextlib import suppress
 from dataclasses import dataclass
 from string import ascii_lowercase
 from time import time
+lazy import pwd
 
 from ...driver import Connection
 from ...driver.quirks.restart_marker import DETAILED_DRAIN_MARKERS, DRAINED_WEIGHT, split_weight

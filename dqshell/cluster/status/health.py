@@ -30,7 +30,6 @@ from ...driver.quirks.restart_marker import RestartMark, how_to_mend
 from ...driver.routing.advice.absent import Presence, run_health_on
 from ...driver.routing.advice.finding import Fact, Finding
 from ...driver.routing.advice.next_steps import choose
-from ...driver.routing.advice.outage import ELECTION_SECONDS
 from ...driver.transport.dial import HOW_TO_RENEW
 from ...shell_command import shell_command
 from ...wording import counted, on_one_line
@@ -46,9 +45,10 @@ from .agreement import about, about_named_leader, about_several_clusters, contra
 from .cluster_view import Node, View
 from .health_findings import HealthFindings
 from .quorum import Member, QuorumState, without, without_drained
-from .restart_advice import advise_restart, restart_command
-from .stall import with_cure
+lazy from ...driver.routing.advice.outage import ELECTION_SECONDS
+lazy from .restart_advice import advise_restart, restart_command
 lazy from .same_problem import SameProblems
+lazy from .stall import with_cure
 
 GREEN, DEGRADED, NO_QUORUM, UNKNOWN = "green", "degraded", "no quorum", "unknown"
 

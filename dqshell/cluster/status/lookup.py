@@ -7,8 +7,6 @@ voters agree. `network.brief(N)` is a timeout of N seconds, unless the user has 
 from collections.abc import Callable, Sequence
 
 from ...driver import Connection, Listener
-from ...driver.routing.countdown import Countdown
-from ...driver.routing.leader import find_leader
 from ...driver.routing.remembered_members import remembered_cluster
 from ...errors import InterfaceError
 from ...shell_command import shell_command
@@ -16,6 +14,8 @@ from .cluster_probe import leader_of, once_led, probe
 from .cluster_view import Node, View, find_member
 from .naming import SELF
 from .target import Target
+lazy from ...driver.routing.countdown import Countdown
+lazy from ...driver.routing.leader import find_leader
 
 _BRIEF_STEP_SECONDS = 2.0  # for one step with a node; MicroK8s gives a whole command only 4 seconds
 

@@ -6,26 +6,26 @@ cluster/status/. Monitoring runs these commands often, so each imports only the 
 
 import click
 
-from ...cluster.status.cluster_view import Node, View
-from ...cluster.status.lookup import connect_to_leader, probe_majority, unconfirmed, why_no_leader
-from ...cluster.status.target import Target
 from ...config.setting_keys import MILLISECONDS, number
-from ...driver.routing.named_servers import check_servers, unlisted
 from ...errors import ConfigurationError, Error, InterfaceError, NoLeader, Refused
 from ...errors.classes import Cancelled
 from ...errors.facts import ExitCode
 from ...output.colours import BAD_VERDICT
 from ...shell_command import shell_command
-from ..framework.call import Call
 from ..framework.options import show_options, yes_option
 from ..framework.parsing import DIRECTORY, Command, ValueKind
-from ..framework.result import CommandResult
+lazy from ...cluster.status.cluster_view import Node, View
+lazy from ...cluster.status.lookup import connect_to_leader, probe_majority, unconfirmed, why_no_leader
+lazy from ...cluster.status.target import Target
 lazy from ...cluster.status.waiting import wait_for_confirmed_leader
+lazy from ...driver.routing.named_servers import check_servers, unlisted
 lazy from ...monitoring import health_check, local_node
 lazy from ...monitoring.context import CheckScope
 lazy from ...monitoring.metrics import show_metrics
 lazy from ...monitoring.node_table import show_nodes
 lazy from ...monitoring.watch import watch as show
+lazy from ..framework.call import Call
+lazy from ..framework.result import CommandResult
 
 _PROMETHEUS = "prometheus"
 

@@ -23,20 +23,11 @@ from typing import Any, Protocol, cast
 from ...config import settings
 from ...config.setting_keys import CLUSTER as KEYS
 from ...config.settings import ChosenSettings
-from ...driver import Limits
-from ...driver.quirks.lost_locks import LostLocks
-from ...driver.routing.cluster_cache import Databases, Remembered
-from ...driver.routing.from_settings import application_of, credentials, idle_limit, network_of, select, usable
-from ...driver.routing.network import SILENCE
 from ...errors import ConfigurationError, Error, InterfaceError, Refused
 from ...errors.classes import Cancelled
-from ...output.console import Console
-from ...output.notices import Verbosity
-from ...render.format_settings import Settings
 from ...shell_command import exact_command, shell_command
 from ...system.environment import Environment
 from .catalog import ToolFunction
-from .command_target import CommandTarget
 from .options import choose, is_to_be_run
 from .parsing import Command, Values, read
 from .result import CommandResult, conclude_dry_run
@@ -46,13 +37,21 @@ lazy from ...cluster.status.cluster_view import View
 lazy from ...cluster.status.health_findings import HealthFindings
 lazy from ...cluster.status.target import reusing_connections
 lazy from ...config.merged import Configuration
-lazy from ...driver import Session
+lazy from ...driver import Limits, Session
 lazy from ...driver.node.connection import Connection
+lazy from ...driver.quirks.lost_locks import LostLocks
+lazy from ...driver.routing.cluster_cache import Databases, Remembered
 lazy from ...driver.routing.database_names import names_at, which_databases
+lazy from ...driver.routing.from_settings import application_of, credentials, idle_limit, network_of, select, usable
+lazy from ...driver.routing.network import SILENCE
 lazy from ...driver.sessions.exactly_once.journal import Journal
 lazy from ...driver.sessions.transaction import Lock
 lazy from ...node_data.places.all_databases import DatabaseLister
+lazy from ...output.console import Console
+lazy from ...output.notices import Verbosity
+lazy from ...render.format_settings import Settings
 lazy from . import juju_models
+lazy from .command_target import CommandTarget
 lazy from .dot_command import Shell
 lazy from .interactive_admin import InteractiveAdmin, policy_of
 lazy from .journal_location import journal, way

@@ -21,8 +21,8 @@ from typing import Any, NamedTuple, cast
 
 import click
 
-from .options import format_option, sql_options
-from .parsing import Command, options_of, peek
+lazy from .options import format_option, sql_options
+lazy from .parsing import Command, options_of, peek
 
 _TOOLS_FOLDER = os.path.join(os.path.dirname(__file__), "..", "..", "tools")
 
@@ -375,7 +375,10 @@ def split(arguments: Sequence[str]) -> tuple[str, list[str]]:
 
     For an alias, the result is its command. For `plan` and another command, it is that command with --dry-run.
     """
-    name, rest = take_word(arguments, options_of(sql_options))
+    if arguments and arguments[0] in COMMANDS:  # this saves making the options of `sql`
+        name, *rest = arguments
+    else:
+        name, rest = take_word(arguments, options_of(sql_options))
     if any(alias.startswith(f"{name} ") for alias in ALIASES):
         inner, others = take_word(rest, options_of(sql_options))
         if f"{name} {inner}" in ALIASES:
@@ -404,7 +407,10 @@ def take_word(arguments: Sequence[str], options: Sequence[click.Option]) -> tupl
     there, too, and are passed over. For `-s 10.0.0.1:9001 drain n1`, the word is "drain".
     """
     output = click.Option(["-o", "--output"])  # whatever it means to the command, the next word is its value
-    found = peek([*options, output], arguments, allow_interspersed_args=False)
+    # Click takes time for each option, even if it is absent. So leave out those whose name or letter occurs nowhere.
+    typed = " ".join(word for word in arguments if word.startswith("-"))
+    possible = [option for option in (*options, output) if any(flag.lstrip("-") in typed for flag in option.opts)]
+    found = peek(possible, arguments, allow_interspersed_args=False)
     left, values = found.args, list(found.params.values())
     for number, word in enumerate(left):
         place = len(arguments) - len(left) + number

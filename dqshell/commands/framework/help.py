@@ -16,10 +16,10 @@ from ...manual import man_command
 from ...output.wrapping import wrapped
 from ...wording import listed
 from .catalog import ALIASES, COMMANDS, Action, CommandEntry
-from .dot_command import DotCommandSpec
-from .options import connection_options, sql_options
-from .parsing import is_among, long, options_of
 from .unknown_words import completion_line
+lazy from .dot_command import DotCommandSpec
+lazy from .options import connection_options, sql_options
+lazy from .parsing import is_among, long, options_of
 
 _MAX_WIDTH_COLUMNS = 100  # longer lines are hard to read
 _MIN_WIDTH_COLUMNS = 40

@@ -17,10 +17,10 @@ from ...config import setting_keys as setting_types
 from ...config.setting_keys import CLUSTER as SETTINGS
 from ...config.setting_keys import SECONDS
 from ...errors import InterfaceError
-from ...render.format_settings import Settings
-from .other_tools import OPTIONS_OF_PSQL
 from .parsing import DIRECTORY, FILE_OR_STREAM, Decorator, PathKind, ValueKind, given_options, together
-from .words import split_words
+lazy from ...render.format_settings import Settings
+lazy from .other_tools import OPTIONS_OF_PSQL
+lazy from .words import split_words
 
 SQLITE3_CSV = "csv --lf"  # what -csv stands for. In sqlite3, only `.mode csv` ends its lines with CRLF
 
@@ -82,8 +82,9 @@ def _sqlite3_option(flag: str, name: str = "ignored", **more: Any) -> Decorator:
     """
 
     def check(ctx: click.Context, _: click.Parameter, is_given: object) -> None:
-        is_known = name == "ignored" or any(param.name == name and param.expose_value for param in ctx.command.params)
-        if is_given and not is_known and not ctx.resilient_parsing:
+        if not is_given or name == "ignored" or ctx.resilient_parsing:
+            return
+        if not any(param.name == name and param.expose_value for param in ctx.command.params):
             raise InterfaceError(
                 f"{ctx.command_path} has no option --{name}", advice=f"`{ctx.command_path} --help` lists all options."
             )

@@ -22,8 +22,8 @@ lazy from click.shell_completion import CompletionItem
 from ...errors import Error, InterfaceError
 from ...errors.classes import Cancelled
 from ...shell_command import shell_command
-from .other_tools import instead_of_option
 from .result import CommandResult
+lazy from .other_tools import instead_of_option
 
 type Values = dict[str, Any]  # of options, by name
 

@@ -20,14 +20,14 @@ from collections.abc import Collection, Iterable, Sequence
 import click
 
 from ...errors import ConfigurationError, InterfaceError
-from ...output.error_text import shortened
 from ...shell_command import shell_command
-from ...sqltext.invisible import advice_on_invisible
 from ...wording import similar
 from .catalog import ALIASES, COMMANDS
-from .options import VERBS, is_address, is_to_be_run
-from .other_tools import ECHO_OF_PSQL, FOREIGN_COMMANDS, LEADING_WORDS, SQL_OPTION_HINTS
-from .parsing import option_words
+lazy from ...output.error_text import shortened
+lazy from ...sqltext.invisible import advice_on_invisible
+lazy from .options import VERBS, is_address, is_to_be_run
+lazy from .other_tools import ECHO_OF_PSQL, FOREIGN_COMMANDS, LEADING_WORDS, SQL_OPTION_HINTS
+lazy from .parsing import option_words
 
 _DIGITS = "0123456789"
 _CLAUSES = {"*", "=", "FROM", "INTO", "WHERE"}

@@ -11,11 +11,11 @@ from ...errors import ConfigurationError
 from ...errors.classes import Cancelled
 from ...output.console import Console
 from ...sql.resuming.upcoming import NestedInput
-from ...sql.script_file import check_script
 from ...sqltext.placeholders import parameter_names
 from ..framework.call import Call, Quit, open_console
 from ..framework.parsing import ORDER
 from .interpreter import Interpreter
+lazy from ...sql.script_file import check_script
 lazy from ..framework.dot_command import DotCommandSpec
 
 

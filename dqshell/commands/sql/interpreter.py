@@ -9,6 +9,7 @@ decided by `InputEnd` (dqshell/sql/ending.py).
 """
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from functools import cached_property
 from typing import BinaryIO
 
 from ...config.setting_keys import CLUSTER
@@ -26,7 +27,6 @@ from ...sql.failures import Failures, not_run
 from ...sql.position import InputPosition
 from ...sql.resuming.upcoming import ScriptPieces
 from ...sql.script import DotCommand, Item
-from ...sql.script_file import is_piped, open_script
 from ...sqltext.splitter import IncompleteStatement, UnreadableScript
 from ...sqltext.statement import Statement
 from ...system.environment import OutputFailed
@@ -34,13 +34,14 @@ from ...system.interrupts import forget, times_interrupted
 from ...wire.rows import Page
 from ...wire.values import Value
 from ..framework.call import Quit
-from .kubernetes_guard import KubernetesGuard, labels
 from .resuming import ResumeTracker
 lazy from ...sql.batches import CombinedStatements
 lazy from ...sql.parameters import Parameters
+lazy from ...sql.script_file import is_piped, open_script
 lazy from ..framework.dot_command import DotCommandSpec
 lazy from ..prompt.dot_catalog import COMMANDS
 lazy from ..prompt.other_shells import from_mysql, is_of_mysql
+lazy from .kubernetes_guard import KubernetesGuard, labels
 lazy from .resumable import find_command, is_quit, prepare_transaction
 lazy from .shrunk import after_shrinking
 
@@ -89,7 +90,6 @@ class Interpreter:
         self.left_out: list[Item] = []  # typed input behind a failure; the prompt reports and clears it
         self._commands = commands
         self.is_on_files = False  # the database was opened from files, and not on a cluster
-        self._guard = KubernetesGuard(console)
         self.has_read_text = False  # whether there was any input, if only a comment
         self._had_unconfirmed_reads = False  # results from before the current item may be stale reads
 
@@ -392,6 +392,10 @@ class Interpreter:
         ran = self._executor.ran
         if ran is not None and ran.may_shrink and not self.is_on_files:
             after_shrinking(ran, session, self.console)
+
+    @cached_property
+    def _guard(self) -> KubernetesGuard:
+        return KubernetesGuard(self.console)
 
     def guard(self, statement: Statement, is_typed: bool) -> bool:
         """Warn if the statement would break Kubernetes. Returns whether the user was asked. Raises Error."""

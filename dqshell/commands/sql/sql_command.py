@@ -34,20 +34,21 @@ from itertools import pairwise
 
 import click
 
-from ...driver import Session
-from ...driver.quirks.releases import identify
-from ...driver.routing.databases import look_up
-from ...driver.routing.leader import Search
 from ...errors import ConfigurationError, Error
-from ...output.error_text import shortened
 from ...shell_command import shell_command
 from ..framework import parsing
 from ..framework.call import Call
 from ..framework.catalog import ALIASES, COMMANDS, ToolFunction
 from ..framework.options import is_address, is_to_be_run, sql_options
-from ..framework.other_tools import ECHO_OF_PSQL
 from ..framework.parsing import ValueKind
-from ..framework.unknown_words import (
+lazy from ...driver import Session
+lazy from ...driver.quirks.releases import identify
+lazy from ...driver.routing.databases import look_up
+lazy from ...driver.routing.leader import Search
+lazy from ...node_data.sqlite_files.compressed import is_sqlite_file, why_not_sqlite_file
+lazy from ...output.error_text import shortened
+lazy from ..framework.other_tools import ECHO_OF_PSQL
+lazy from ..framework.unknown_words import (
     NO_GUESS,
     is_no_sql,
     mistaken_database,
@@ -56,8 +57,7 @@ from ..framework.unknown_words import (
     resembles_sql,
     variable_error,
 )
-from .feeding import console_for, feed, interpreter_for, opens_prompt
-lazy from ...node_data.sqlite_files.compressed import is_sqlite_file, why_not_sqlite_file
+lazy from .feeding import console_for, feed, interpreter_for, opens_prompt
 
 _LEADER_SEARCH_SECONDS = 0.3  # seconds to find a leader who can say that a database is new
 _BEGIN = """To begin:

@@ -17,7 +17,7 @@ import os
 from collections.abc import Iterator
 from itertools import dropwhile, pairwise
 
-from ...sqltext.tokens import outside_parentheses, tokens
+lazy from ...sqltext.tokens import outside_parentheses, tokens
 
 MAX_SAFE_COLUMNS = 16
 LARGEST_PAGE_BYTES = 1 << 16  # on ppc64el, and on some arm64 machines

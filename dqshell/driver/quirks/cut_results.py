@@ -22,7 +22,7 @@ rows ends only by itself, or by a restart. A node is "deposed" once another node
 import os
 import sys
 from collections.abc import Callable, Sequence
-from contextlib import ExitStack, suppress
+from contextlib import suppress
 from dataclasses import dataclass, field
 from itertools import takewhile
 from threading import Event, RLock
@@ -36,6 +36,7 @@ from ...system.module_log import ModuleLog
 from ...system.threads import start_thread
 from ...wire.messages import ServerInfo
 from ...wording import readable_size
+from ..node import open_reads
 from ..node.connection import Connection
 from ..node.limits import SILENCE, Limits
 from ..node.listener import Listener
@@ -124,7 +125,7 @@ class _Rest:
         self._is_explained = False  # whether `_show_progress` has given its notice, which it does only once
         self._is_recalled = Event()  # tells the thread to stop
         self.reading = RLock()  # held by the thread that discards
-        _unfinished.add(self)
+        open_reads.discarded.add(self)
 
     def finish(self) -> None:
         """Discard the results, or leave that to a thread, and close the socket.
@@ -250,7 +251,7 @@ class _Rest:
 
     def _close(self) -> None:
         self._connection.close_socket()
-        _unfinished.discard(self)
+        open_reads.discarded.discard(self)
         _tell(self._listener.discarding, "")
 
     # In the background.
@@ -426,27 +427,14 @@ class _Rest:
         return f"{restart}. If the node does not shut down, use `kill -9`; no committed data is lost"
 
 
-_unfinished: set[_Rest] = set()  # the results that are being discarded in this process
-_in_background: set[_Rest] = set()  # those of them that have a thread
-os.register_at_fork(after_in_child=_unfinished.clear)  # they are the parent's
-
-
-def is_discarding() -> bool:
-    """Whether a result is being discarded."""
-    return bool(_unfinished)
+_in_background: set[_Rest] = set()  # the results that a thread is discarding
+os.register_at_fork(after_in_child=open_reads.discarded.clear)  # they are the parent's
 
 
 def harmless_end() -> str:
     """The advice for one transfer that ends all queries in the background; "" if there is no such query or transfer."""
     ways = {rest.harmless_end for rest in list(_in_background)}
     return ways.pop() if len(ways) == 1 else ""
-
-
-def finish_discarding() -> None:
-    """The program ends: wait for the results that threads are discarding, within the usual limits."""
-    with ExitStack() as stack:  # so that an interrupt does not skip the others
-        for rest in list(_unfinished):
-            stack.callback(rest.recall)
 
 
 def _tell(show: Callable[[str], None], message: str) -> None:

@@ -28,7 +28,7 @@ from ...system.module_log import ModuleLog
 from ...wire.framing import FILES
 from ...wire.messages import Dump, Failure, Leader, QuerySql
 from ..node.connection import Connection
-from .cut_results import Cleanup
+lazy from .cut_results import Cleanup
 
 _log = ModuleLog(__name__)
 
@@ -222,7 +222,7 @@ def needs_cleanup(kind: Releases) -> bool:
     HANGS_ON_CUT_RESULTS  the connection must not close before that. A program can be killed at any time, so the rows
                           of a slow one are read ahead (sessions/background.py)
     DIES_OF_READERS       the query must end soon, which needs that reading ahead, too
-    WAITS_FOR_STATEMENTS  a transfer must know whether an interrupted query still runs (cut_results.is_discarding)
+    WAITS_FOR_STATEMENTS  a transfer must know whether an interrupted query still runs (open_reads.is_discarding)
     """
     return kind.may(HANGS_ON_CUT_RESULTS, DIES_OF_READERS, WAITS_FOR_STATEMENTS)
 

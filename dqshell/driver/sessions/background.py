@@ -7,7 +7,7 @@ may leave a read open in these ways:
     it reads a result slowly      a thread reads the rest into a temporary file, and so the query ends
     its transaction is idle       a thread rolls it back when that is due; see idle_timeout.py
     it drops a result             the rest is read at once, because the process may end at any moment afterwards
-    it ends with a result unread  `finish_all` reads the rest
+    it ends with a result unread  `finish_all` in node/open_reads.py reads the rest
     it drops a transaction        the connection is closed when its session is freed
 
 Each session has a `Keeper`, which does this work for it. One thread of the process polls the keepers that have an
@@ -23,7 +23,7 @@ import os
 import sys
 import threading
 from collections.abc import Callable, Iterator
-from contextlib import ExitStack, suppress
+from contextlib import suppress
 from threading import Lock, RLock
 from weakref import WeakSet
 lazy from multiprocessing import parent_process
@@ -36,7 +36,8 @@ from ...system.interrupts import note
 from ...system.module_log import ModuleLog
 from ...system.threads import start_thread
 from ...wire.rows import Page
-from ..quirks.cut_results import finish_discarding, may_never_end
+from ..node import open_reads
+from ..quirks.cut_results import may_never_end
 from ..quirks.releases import DIES_OF_READERS
 lazy from .idle_timeout import IdleTransaction
 lazy from .state import State
@@ -67,7 +68,7 @@ class Keeper:
         self._is_working = False  # whether a thread is running `_work`
         self._ran = 0.0  # when the last statement was answered
         self._is_stuck = False  # whether reading on has failed for that statement's result
-        _all.add(self)
+        open_reads.keepers.add(self)
 
     def __del__(self, is_finalizing: Callable[[], bool] = sys.is_finalizing) -> None:
         """Roll back the transaction of a session that was never closed, because nothing watches it any more.
@@ -366,7 +367,7 @@ class _Watcher:
         while self._look():
             clock.sleep_uninterrupted(_TICK_SECONDS)
             if _is_last_thread():
-                finish_all()
+                open_reads.finish_all()
                 self.reset()
 
     def _look(self) -> bool:
@@ -397,33 +398,14 @@ def _is_last_thread() -> bool:
     return waited_for == [threading.current_thread()]
 
 
-_all: WeakSet[Keeper] = WeakSet()
 _watcher = _Watcher()
-
-
-def readers() -> list[Keeper]:
-    """The keepers of all sessions in this process that have an open read which endangers their node."""
-    return [keeper for keeper in list(_all) if keeper.is_reading]
-
-
-def blocks_writers() -> bool:
-    """Whether the open transaction of some session keeps other connections from writing."""
-    return any(keeper.blocks_writers for keeper in list(_all))
-
-
-def finish_all() -> None:
-    """Read the rest of all results. Python calls this at exit; a program that ends in another way must do it."""
-    with ExitStack() as stack:  # so that an interrupt does not skip the others
-        stack.callback(finish_discarding)  # this runs last, because callbacks run in reverse order
-        for keeper in list(_all):
-            stack.callback(keeper.finish)
 
 
 def _leave_all_to_parent() -> None:
     _watcher.reset()
-    for keeper in list(_all):
+    for keeper in list(open_reads.keepers):
         keeper.leave_to_parent()
 
 
-atexit.register(finish_all)
+atexit.register(open_reads.finish_all)
 os.register_at_fork(after_in_child=_leave_all_to_parent)

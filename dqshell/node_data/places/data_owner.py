@@ -16,27 +16,29 @@ written. /proc shows these files, but only root can see those of other users' pr
 """
 
 import errno
-import json
 import os
 import socket
 from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field
+lazy import json
 
 lazy import yaml
 
-from ... import applications
-from ...applications import PLAIN, Application
-from ...data_directory.folders import Folder
-from ...data_directory.names import LOCK, open_segments
 from ...system import small_files
-from ...system.atomic_file import lock
+lazy from ... import applications
+lazy from ...applications import PLAIN, Application
 lazy from ...data_directory.directory_content import DataDirectory
+lazy from ...data_directory.folders import Folder
+lazy from ...data_directory.names import LOCK, open_segments
+lazy from ...system.atomic_file import lock
 
 APP, BARE = "app", "bare"
 INFO, CLUSTER = "info.yaml", "cluster.yaml"
 
 _UNUSABLE_FILE = (OSError, ValueError, KeyError, TypeError, OverflowError, RecursionError)
+
+type _Family = Application  # a field of that type would load all applications
 
 
 @dataclass(frozen=True)
@@ -46,7 +48,8 @@ class Owner:
     kind: str  # APP if there is an info.yaml or cluster.yaml of go-dqlite's package `app`; otherwise BARE
     id: int = 0  # 0 if unknown
     address: str = ""  # "" if unknown
-    family: Application = PLAIN  # by the files beside the directory; LXD may stand for Incus; PLAIN if unknown
+    # By the files beside the directory. LXD may stand for Incus, and it is PLAIN if unknown.
+    family: _Family = field(default_factory=lambda: PLAIN)
     names: Mapping[str, str] = field(default_factory=dict)  # the application's names for the members, by address
     roles: Mapping[int, int] = field(default_factory=dict)  # the roles in the application's own list of members, by id
 

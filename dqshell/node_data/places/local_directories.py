@@ -15,9 +15,9 @@ from collections.abc import Collection, Iterator
 from contextlib import suppress
 
 from ...cluster.status.cluster_view import View
-from ...data_directory.folders import Folder
 from ...driver import ServerInfo
 from .data_owner import INFO, Owner, directories_in_use, owner_of
+lazy from ...data_directory.folders import Folder
 lazy from .spares import why_left_behind
 
 

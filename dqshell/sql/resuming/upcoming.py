@@ -16,7 +16,7 @@ from typing import BinaryIO, NamedTuple
 from ...errors import Error
 from ...errors.classes import Cancelled
 from ..script import Item, Script
-from ..script_file import has_more_within, has_writer
+lazy from ..script_file import has_more_within, has_writer
 
 _MAX_BYTES_AHEAD = 16 << 20
 _MAX_SILENT_SECONDS = 5.0

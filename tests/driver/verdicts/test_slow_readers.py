@@ -8,7 +8,7 @@ from weakref import ref
 import pytest
 
 from dqshell.driver import Limits, Session
-from dqshell.driver.sessions.background import finish_all, readers
+from dqshell.driver.node.open_reads import finish_all, readers
 from dqshell.errors import Error, Interrupted, TransactionLost
 from dqshell.errors.facts import Effect
 from dqshell.sqltext.statement import Statement

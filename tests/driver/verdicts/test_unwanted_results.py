@@ -7,10 +7,9 @@ from time import sleep
 import pytest
 
 from dqshell.driver import Limits
-from dqshell.driver.quirks.cut_results import is_discarding
+from dqshell.driver.node.open_reads import finish_all, is_discarding
 from dqshell.driver.quirks.restart_marker import RestartMark, split_weight
 from dqshell.driver.routing.link import Link
-from dqshell.driver.sessions.background import finish_all
 from dqshell.errors.classes import Cancelled, Interrupted
 from dqshell.sqltext.statement import Statement
 from dqshell.system import interrupts

@@ -6,6 +6,7 @@ from weakref import WeakSet
 
 import pytest
 
+from dqshell.driver.node import open_reads
 from dqshell.driver.quirks import cut_results
 from dqshell.driver.sessions import background
 from dqshell.errors import OperationalError
@@ -86,8 +87,8 @@ def threads(sim, monkeypatch):
     monkeypatch.setattr(clock, "sleep_uninterrupted", threads.sleep)
     # As in a new process:
     monkeypatch.setattr(background, "_watcher", background._Watcher())
-    monkeypatch.setattr(background, "_all", WeakSet())
-    monkeypatch.setattr(cut_results, "_unfinished", set())
+    monkeypatch.setattr(open_reads, "keepers", WeakSet())
+    monkeypatch.setattr(open_reads, "discarded", set())
     monkeypatch.setattr(cut_results, "_in_background", set())
     yield threads
     threads.end()

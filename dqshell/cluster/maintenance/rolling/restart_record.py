@@ -13,22 +13,25 @@ from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass, field
 from enum import StrEnum
 from functools import partial
-from pathlib import Path
 from time import time
 from typing import Any
+lazy from pathlib import Path
 
 from ....errors import ConfigurationError, Error, Refused
 from ....errors.classes import reason_of
 from ....shell_command import shell_command
-from ....system import directories, state_file
-from ....system.atomic_file import cannot, sync_directory
+from ....system import directories
 from ...planning.drain_records import digest, early_undrain, is_same_cluster
 from ...status.quorum import Member
+lazy from ....system import state_file
+lazy from ....system.atomic_file import cannot, sync_directory
 
 _FORMAT_VERSION = 1
 AGENT = "SSH_AUTH_SOCK"  # the variable by which ssh finds its agent; sudo removes it
 _FILE = "state.json"
 _MAX_STATE_AGE_SECONDS = 86400.0  # seconds after which the earlier restarts were probably for another purpose
+
+type _Path = Path  # a field of that type would load pathlib, although there is seldom a record
 
 
 class TurnPhase(StrEnum):
@@ -84,7 +87,7 @@ class RunState:
     updated         when this state was saved, in seconds since 1970
     """
 
-    path: Path
+    path: _Path
     members: dict[int, str]
     named: list[str]
     command: str | None = None
@@ -159,10 +162,10 @@ def load(members: Sequence[Member]) -> RunState | None:
 
 def readable(members: Sequence[Member]) -> RunState | None:
     """The state of an unfinished run on this cluster, even if its members have changed; None if none can be read."""
-    base = Path(directories.state(), "rolling")
+    base = os.path.join(directories.state(), "rolling")
     with suppress(OSError):
         for name in directories.names(base):
-            state = _read(base / name / _FILE)
+            state = _read(Path(base, name, _FILE))
             if state is not None and is_same_cluster(state.members, members):
                 return state
     return None

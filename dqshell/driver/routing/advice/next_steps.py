@@ -20,7 +20,7 @@ from ....errors import NoLeader
 from ....errors.short_form import NodeAnswer
 from ....shell_command import shell_command
 from .finding import Fact, Finding
-from .outage import ELECTION_SECONDS, Outage
+lazy from .outage import ELECTION_SECONDS, Outage
 
 _NEED_A_LEADER = (Fact.WRONGLY_LISTED, Fact.DRAINED, Fact.IN_MAINTENANCE, Fact.ABSENT)
 _COUNT_AS_LOST = (
