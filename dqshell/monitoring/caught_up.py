@@ -24,9 +24,8 @@ from collections.abc import Mapping
 from .. import temporary_spare
 from ..cluster.readiness.catch_up import has_stored_test_write
 from ..cluster.readiness.roll_call import call_roll
-from ..cluster.status.agreement import about
 from ..cluster.status.cluster_view import View
-from ..cluster.status.health_findings import HealthFindings
+from ..cluster.status.health_findings import HealthFindings, about
 from ..cluster.status.stall import probe_for_cure
 from ..cluster.status.target import Target
 from ..data_directory.tail import LogTail

@@ -24,8 +24,8 @@ from ...driver.routing.advice.finding import Fact, Finding
 from ...driver.routing.cluster_identity import distinctive, keys
 from ...shell_command import remote_command, shell_command
 from ...wording import listed, plural
-from .agreement import about
 from .cluster_view import ALONE, Node, View
+from .health_findings import about
 lazy from ...applications import Application
 lazy from ...applications.member_facts import MemberPhase
 

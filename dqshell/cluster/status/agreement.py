@@ -16,7 +16,6 @@ it. `node.listed_as` is the old address under which that list has a node that ha
 
 from collections.abc import Iterator, Mapping, Sequence
 
-from ...driver.routing.advice.finding import Fact, Finding
 from ...driver.routing.cluster_identity import distinctive, keys
 from ...shell_command import remote_command, shell_command
 from ...wire.messages import SPARE, VOTER, ServerInfo, role_name
@@ -24,13 +23,10 @@ from .cluster_view import Node, View, has_own_majority
 from .naming import id_text
 lazy from ...applications import PLAIN
 lazy from ...driver.routing.advice.conflicts import conflict
+lazy from ...driver.routing.advice.finding import Fact, Finding
 lazy from ...driver.routing.advice.next_steps import choose
+lazy from .health_findings import about
 lazy from .stall import with_cure
-
-
-def about(node: Node, predicate: str, step: str = "", fact: Fact = Fact.FAULT) -> Finding:
-    """The finding whose text begins with the node's address, and goes on with `predicate`."""
-    return Finding(f"{node.address} {predicate}", step, node.address, fact, begins_with_node=True)
 
 
 def leaders(view: View) -> list[Node]:

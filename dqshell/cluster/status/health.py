@@ -41,9 +41,9 @@ from .absences import (
     how_to_stop,
     how_to_wait_for_a_vote,
 )
-from .agreement import about, about_named_leader, about_several_clusters, contradictions, outdated
+from .agreement import about_named_leader, about_several_clusters, contradictions, outdated
 from .cluster_view import Node, View
-from .health_findings import HealthFindings
+from .health_findings import HealthFindings, about
 from .quorum import Member, QuorumState, without, without_drained
 lazy from ...driver.routing.advice.outage import ELECTION_SECONDS
 lazy from .restart_advice import advise_restart, restart_command

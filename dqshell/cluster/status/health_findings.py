@@ -5,9 +5,15 @@ Each check adds to a HealthFindings, and `Health` in health.py makes the verdict
 
 from dataclasses import dataclass, field
 
-from ...driver.routing.advice.finding import Finding
+from ...driver.routing.advice.finding import Fact, Finding
+from .cluster_view import Node
 
 EXPIRY_WARNING_DAYS = 30.0  # days before its expiry when a certificate causes a warning
+
+
+def about(node: Node, predicate: str, step: str = "", fact: Fact = Fact.FAULT) -> Finding:
+    """The finding whose text begins with the node's address, and goes on with `predicate`."""
+    return Finding(f"{node.address} {predicate}", step, node.address, fact, begins_with_node=True)
 
 
 @dataclass
