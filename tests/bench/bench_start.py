@@ -1,14 +1,16 @@
 """From start to first result. Run it by `./dev bench start`.
 
-`dqshell ... "SELECT 1"` is compared with a bare script that opens a socket and does the same. The commands that scripts
-run most often are compared with a Python that only imports click. All figures are CPU times. Whole processes take
-turns, and each ratio is taken run by run.
+`dqshell ... "SELECT 1"` is compared with a bare script that opens a socket and does the same, in elapsed time. The
+commands that scripts run most often are compared with a Python that only imports click, in CPU time. Whole processes
+take turns, and each ratio is taken run by run.
 """
 
 import resource
 import statistics
 import subprocess
 import sys
+import time
+from collections.abc import Callable
 
 from dqshell.sandbox.local import Sandbox
 from tests.bench import bare, big
@@ -27,18 +29,18 @@ def cpu_of_children() -> float:
     return usage.ru_utime + usage.ru_stime
 
 
-def seconds(command: list[str], beginning: str) -> float:
-    """How much CPU time a command takes. Its output must have this beginning."""
-    before = cpu_of_children()
+def seconds(command: list[str], beginning: str, clock: Callable[[], float]) -> float:
+    """How long a command takes by this clock. Its output must have this beginning."""
+    begun = clock()
     output = subprocess.run(command, check=True, capture_output=True, text=True).stdout
-    taken = cpu_of_children() - before
+    taken = clock() - begun
     assert output.startswith(beginning), output
     return taken
 
 
-def compare(commands: dict[str, tuple[list[str], str]]) -> None:
+def compare(clock: Callable[[], float], commands: dict[str, tuple[list[str], str]]) -> None:
     """Print the times of these commands, and their ratios to the first."""
-    runs = [[seconds(*command) for command in commands.values()] for _ in range(RUNS + 1)][1:]
+    runs = [[seconds(*command, clock) for command in commands.values()] for _ in range(RUNS + 1)][1:]
     for name, times in zip(commands, zip(*runs, strict=True), strict=True):
         ratios = [taken / run[0] for taken, run in zip(times, runs, strict=True)]
         print(
@@ -59,15 +61,19 @@ def main() -> None:
         with_tls = [big.PROGRAM, *way, "demo", "SELECT 1"]
         for each in shell, with_tls:  # a database is there only after it was written to
             subprocess.run([*each[:-1], "-q", "CREATE TABLE t (a)"], check=True)
-        compare({"bare script": (script, "1\n"), "dqshell": (shell, "1\n"), "dqshell, TLS": (with_tls, "1\n")})
         compare(
+            time.perf_counter,
+            {"bare script": (script, "1\n"), "dqshell": (shell, "1\n"), "dqshell, TLS": (with_tls, "1\n")},
+        )
+        compare(
+            cpu_of_children,
             {
                 "import click": ([sys.executable, "-c", "import click"], ""),
                 "--help": ([big.PROGRAM, "--help"], "Usage: "),
                 "nodes": ([big.PROGRAM, "nodes", *servers], "1\t127.0.0.1:"),
                 "one query": (shell, "1\n"),
                 "health": ([big.PROGRAM, "health", *servers], "green: "),
-            }
+            },
         )
 
 

@@ -22,7 +22,7 @@ _SHAPES = ("narrow", "wide")
 # The comments name the baseline, and the reason for the limit. A "ceiling" is what the program reaches today, with room
 # for noise. It shows when the program gets slower, but does not claim that it is fast.
 GOALS = {
-    # A bare client, and then a Python that only imports click, in CPU time. These limit what is imported.
+    # A bare client; and then, in CPU time, a Python that only imports click. These limit what is imported.
     "start": [
         ("dqshell ", "ratio", "<=", 3.3 * NOISE),
         ("--help", "ratio", "<=", 1.2),
