@@ -240,3 +240,18 @@ def test_a_refused_statement_is_no_disconnect(engine: sa.Engine) -> None:
         connection.execute(sa.delete(Book))
     reading.dispose()
     assert not caught.value.connection_invalidated
+
+
+@pytest.mark.parametrize(
+    "insert",
+    [sa.insert(Book).values(read=sa.func.now()), sa.text("INSERT INTO books (title, bought) VALUES (:title, NULL)")],
+    ids=["current time", "text"],
+)
+def test_rows_with_a_constant_are_inserted_with_few_requests(engine: sa.Engine, insert: sa.Executable) -> None:
+    titles = [f"volume {number}" for number in range(300)]
+    with engine.begin() as connection:
+        node = connection.connection.driver_connection.session._state.link.connection
+        before = node.requests
+        assert connection.execute(insert, [{"title": title} for title in titles]).rowcount == 300
+        assert node.requests - before < 30
+        assert connection.scalars(sa.select(Book.title).order_by(Book.id)).all() == titles

@@ -11,7 +11,7 @@ from itertools import pairwise, takewhile
 from string import ascii_lowercase, ascii_uppercase, digits, punctuation
 from typing import NamedTuple
 
-from .placeholders import parameter_names
+from .placeholders import parameter_names, with_literals
 from .quoting import folded_name
 from .statement import Statement
 from .tokens import code_spans, tokens
@@ -20,6 +20,9 @@ from .tokens import code_spans, tokens
 _NOT_PLAIN = ("?", ":", "@", "$", "#", '"', "`", "[", "--", "/*")
 _SEPARATORS = digits + punctuation.replace("_", "")
 _TO_WORDS = str.maketrans(ascii_lowercase + _SEPARATORS, ascii_uppercase + " " * len(_SEPARATORS))
+
+# A longer row has large constants, which the size of a batch would not count.
+_MAX_CHARACTERS_PER_PARAMETER = 100
 
 
 class InsertHead(NamedTuple):
@@ -36,11 +39,19 @@ class InsertHead(NamedTuple):
 
 
 class ParameterRow(NamedTuple):
-    """An INSERT of one row that consists of `width` question marks: the SQL `before` that row, and `behind` it."""
+    """An INSERT of one `row` with parameters: that row in its parentheses, the SQL `before` it, and `behind` it."""
 
     before: str
-    width: int
+    row: str
     behind: str
+
+    def repeated(self, number: int) -> str:
+        """The row as it follows `number` others in one statement: the second `(:a, :b, :a)` is `(?3, ?4, ?3)`."""
+        names = parameter_names(self.row)
+        if set(names) == {"?"}:  # question marks need no numbers
+            return self.row
+        first = number * len(names) + 1
+        return with_literals(self.row, range(first, first + len(names)), "?{}".format)
 
 
 def insert_head(statement: Statement) -> InsertHead | None:
@@ -66,23 +77,25 @@ def insert_head(statement: Statement) -> InsertHead | None:
 
 
 def parameter_row(statement: Statement) -> ParameterRow | None:
-    """Split an INSERT around its only row, which must consist of question marks. Only ON CONFLICT may follow the row.
+    """Split an INSERT around its only row, which must have all its parameters. Only ON CONFLICT may follow the row.
 
-    Returns None for any other statement, and for an INSERT that also has parameters outside of the row.
+    The row may also have constants and operators, but it must neither call a function nor read a table. Returns None
+    for any other statement.
     """
     sql = statement.sql
     head = insert_head(statement)
     if head is None or head.source != "VALUES" or next(tokens(sql)) == "WITH":
         return None
-    width = len(parameter_names(sql))
-    expected = "(" + ",".join("?" * width) + ")"
-    row = [span for _, span in zip(expected, code_spans(sql, head.end), strict=False)]
-    if not width or [text for _, text in row] != list(expected):
+    end = next((begin + 1 for begin, text in code_spans(sql, head.end) if text == ")"), head.end)
+    row, behind = sql[head.end : end], sql[end:]
+    words, names = tokens(row), parameter_names(row)
+    if next(words, "") != "(" or not {"(", "IN"}.isdisjoint(words):
         return None
-    behind = sql[row[-1][0] + 1 :]
-    if next(tokens(behind), "ON") != "ON":
+    if not names or "" in names or len(row) > _MAX_CHARACTERS_PER_PARAMETER * len(names):
         return None
-    return ParameterRow(sql[: head.end], width, behind)
+    if next(tokens(behind), "ON") != "ON" or parameter_names(behind):
+        return None
+    return ParameterRow(sql[: head.end], row, behind)
 
 
 def plain_words(sql: str) -> set[str] | None:

@@ -66,6 +66,14 @@ UPSERTS = [
     f" ON CONFLICT (a) DO UPDATE SET b = {new}"
     for new in ("excluded.b", "(SELECT count(*) FROM p)", "b + changes()", "b + 1 WHERE 3 NOT IN p")
 ]
+# Rows of parameters, each with the form of its values.
+PARAMETER_ROWS: dict[str, Callable[[int, int], object]] = {
+    "(?, ?)": lambda a, b: (a, b),
+    "(?2, ?1)": lambda a, b: [b, a],
+    "(:a, :b)": lambda a, b: {"b": b, "a": a},
+    "(@a, $b + @a - @a)": lambda a, b: {"a": a, "b": b},
+    "(?, 1)": lambda a, _: (a,),
+}
 ODD_ROWS = ["({}, {}), (NULL, 1)", "({}, {} IN p)", "({}, CAST({} AS REAL))", "({}, {}) UNION VALUES (7, 1)"]
 OTHERS = ["UPDATE t SET b = 1 WHERE a < 3", "DELETE FROM t WHERE a = 2", "INSERT INTO p VALUES (NULL)"]
 COUNTERS = "SELECT changes(), last_insert_rowid()"
@@ -134,10 +142,13 @@ def test_statements_that_go_together_do_what_single_ones_do(
             assert script_on_nodes(cluster, database, lines) == expected, lines
 
 
-def inserted(connection: Any, schema: list[str], sql: str, rows: Rows, given_as: str) -> object:
-    def reading() -> Iterator[tuple[int, int]]:
-        for a, _ in rows:
-            yield a, connection.execute("SELECT count(*) + changes() FROM t").fetchone()[0]
+def inserted(connection: Any, schema: list[str], sql: str, row: str, pairs: Rows, given_as: str) -> object:
+    form = PARAMETER_ROWS[row]
+    rows = [form(*pair) for pair in pairs]
+
+    def reading() -> Iterator[object]:
+        for a, _ in pairs:
+            yield form(a, connection.execute("SELECT count(*) + changes() FROM t").fetchone()[0])
 
     for each in "BEGIN", *PARENT, *schema:
         connection.execute(each)
@@ -158,8 +169,9 @@ def test_executemany_does_what_single_statements_do(cluster: Sandbox, database: 
     succeeded = 0
     with closing(driver.connect(cluster.addresses, database, create=True)) as ours, sqlite() as theirs:
         for _ in range(80):
-            sql = f"{dice.choice(HEADS)} (?, ?){dice.choice(['', '', '', '', *UPSERTS])}"
-            case = dice.choice(TABLES), sql, random_rows(dice), dice.choice(["list", "list", "iterator", "reader"])
+            row, given_as = dice.choice([*PARAMETER_ROWS]), dice.choice(["list", "list", "iterator", "reader"])
+            sql = f"{dice.choice(HEADS)} {row}{dice.choice(['', '', '', '', *UPSERTS])}"
+            case = dice.choice(TABLES), sql, row, random_rows(dice), given_as
             expected = inserted(theirs, *case)
             assert inserted(ours, *case) == expected, case
             with pytest.MonkeyPatch.context() as patch:

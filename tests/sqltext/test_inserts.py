@@ -27,12 +27,31 @@ def test_the_head_ends_before_the_rows(sql: str, columns: list[str] | None, rest
 
 def test_a_row_of_parameters_is_cut_out() -> None:
     row = parameter_row(Statement("INSERT INTO t /* ? */ VALUES (?, /* b */ ?) ON CONFLICT DO UPDATE SET b = '?'"))
-    assert row == ("INSERT INTO t /* ? */ VALUES", 2, " ON CONFLICT DO UPDATE SET b = '?'")
+    assert row == ("INSERT INTO t /* ? */ VALUES", " (?, /* b */ ?)", " ON CONFLICT DO UPDATE SET b = '?'")
+
+
+@pytest.mark.parametrize(
+    ("row", "third"),
+    [
+        ("(?, NULL, ?)", "(?,NULL,?)"),
+        ("(:a, @b, :a, $c)", "(?7,?8,?7,?9)"),
+        ("(?2, ?1, ?)", "(?8,?7,?9)"),
+        ("(?, ':a)', ?1 + 1)", "(?3,':a)',?3+1)"),
+    ],
+)
+def test_a_repeated_row_has_parameters_of_its_own(row: str, third: str) -> None:
+    insert = parameter_row(Statement(f"INSERT INTO t VALUES {row}"))
+    assert insert is not None
+    assert insert.repeated(2).replace(" ", "") == third
 
 
 @pytest.mark.parametrize(
     "rest",
-    ["(?, 1)", "(?1)", "(:a)", "(?), (?)", "()", "(?", "(?) UNION VALUES (1)", "(?) ON CONFLICT DO UPDATE SET b = ?"],
+    [
+        *("(1)", "(?2)", "(?), (?)", "()", "(?", "?)", "(?) UNION VALUES (1)"),
+        *("(max(?))", "(?, (SELECT 1))", "(? IN t)", f"(?, '{'long' * 100}')"),
+        *("(?) ON CONFLICT DO UPDATE SET b = ?", "(:a) ON CONFLICT DO UPDATE SET b = :a"),
+    ],
 )
 def test_anything_else_is_no_row_of_parameters(rest: str) -> None:
     assert parameter_row(Statement(f"INSERT INTO t VALUES {rest}")) is None

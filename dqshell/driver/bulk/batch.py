@@ -84,10 +84,16 @@ class InsertStatement(BulkWork):
 
     `around` is the SQL before and after the rows, and `width` the number of values in a row. `meanwhile` does some of
     the caller's work while the server is busy. `defaults` has, by position, the SQL that replaces the value DEFAULT.
+    `row` returns the SQL of a row by its number, counted from 0, if that is not just a question mark for each value.
     """
 
     def __init__(
-        self, around: tuple[str, str], width: int, meanwhile: Callable[[], bool] | None, defaults: Mapping[int, str]
+        self,
+        around: tuple[str, str],
+        width: int,
+        meanwhile: Callable[[], bool] | None,
+        defaults: Mapping[int, str],
+        row: Callable[[int], str] | None = None,
     ) -> None:
         self._meanwhile = meanwhile
         self._to_encode: deque[Pack] = deque()  # packs that can be encoded while we wait for an answer
@@ -100,13 +106,14 @@ class InsertStatement(BulkWork):
         self._usual.add(most_short_rows(width))
         self._before, self._behind = around
         self._defaults = defaults
+        self._given_row = row
         self.is_bad = False  # over a quarter of the last pack was bad, so the next one is tried row by row
         self.changed = 0  # rows changed by the last run
         self._statements: dict[int, Statement] = {}  # the INSERT for each number of rows
 
     def sql(self, rows: int) -> str:
         """The statement for this many rows."""
-        return self._before + ",".join(map(self._row, range(rows))) + self._behind
+        return self._before + ",".join(map(self._given_row or self._row, range(rows))) + self._behind
 
     def samples(self) -> list[tuple[str, int]]:
         """Statements that must compile for any row to succeed, each with the number of its parameters."""

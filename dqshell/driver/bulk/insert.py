@@ -54,9 +54,9 @@ class Bulk:
     """Inserts rows into one table. Call `add` for each row and `flush` at the end; rows are applied only when flushed.
 
     `table` and `columns` are SQL, quoted if necessary. Without `columns`, each row has `width` values, one for each
-    column. Instead of `table` and `columns`, `around` may give the SQL before and after the rows. `defaults` has, by
-    position, the SQL that replaces the value DEFAULT in a row. If the table may already have some of the rows, give a
-    `merge` (see merge.py) in place of all these arguments.
+    column. Instead of `table` and `columns`, `around` may give the SQL before and after the rows, and `row` that of each
+    row by its number. `defaults` has, by position, the SQL that replaces the value DEFAULT in a row. If the table may
+    already have some of the rows, give a `merge` (see merge.py) in place of all these arguments.
 
     `rows` and `size` (in bytes) limit a batch. The caller may change them later, as `most_rows` and `most_bytes`.
 
@@ -99,6 +99,7 @@ class Bulk:
         columns: Sequence[str] = (),
         width: int = 0,
         around: tuple[str, str] | None = None,
+        row: Callable[[int], str] | None = None,
         defaults: Mapping[int, str] | None = None,
         merge: Merge | None = None,
         references: Sequence[SelfReference] = (),
@@ -123,7 +124,7 @@ class Bulk:
             names = f"({','.join(columns)})" if columns else ""
             around = f"INSERT INTO {table}{names} VALUES", ""
         if merge is None:
-            self._insert = InsertStatement(around, len(columns) or width, meanwhile, defaults or {})
+            self._insert = InsertStatement(around, len(columns) or width, meanwhile, defaults or {}, row)
         else:
             self._insert = MergeStatement(merge, meanwhile)
         self._meanwhile = meanwhile

@@ -1,15 +1,15 @@
 """Run a statement for many rows of parameters. An INSERT takes many rows at a time if that means the same.
 
 This is the work behind `Cursor.executemany`. For 300 rows, `INSERT INTO t VALUES (?, ?)` is sent as `INSERT INTO t
-VALUES (?,?),(?,?),...` with up to 127 rows each, through bulk/insert.py. bulk/joining.py decides whether rows may be
-joined like that. The last row goes alone, so that changes() then returns what it would in sqlite3. UPDATE and DELETE
-run once for each row.
+VALUES (?, ?), (?, ?), ...` with up to 127 rows each, through bulk/insert.py. Named parameters get numbers for that.
+bulk/joining.py decides whether rows may be joined. The last row goes alone, so that changes() then returns what it
+would in sqlite3. UPDATE and DELETE run once for each row.
 
 Outside a transaction, an error can come after some rows were committed. `after_changes` adds that to the error, so that
 the program does not repeat all rows.
 """
 
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import suppress
 from itertools import chain, islice
 from typing import Any
@@ -19,6 +19,7 @@ from ...errors.classes import LocalProtocolError, PartlyDone
 from ...errors.facts import Effect, Partial
 from ...sqltext.counter_calls import counters_called
 from ...sqltext.inserts import ParameterRow, parameter_row
+from ...sqltext.placeholders import parameter_names
 from ...sqltext.statement import Statement
 from ...sqltext.tokens import tokens
 from ...system.module_log import ModuleLog
@@ -61,7 +62,9 @@ class ManyRows:
         self._is_part = False  # whether the rows are part of a transaction that was begun before
         self._changed_singly = 0  # rows of the table that single statements changed
         self._bulk: Bulk | None = None
-        self._width = 0  # values in a row
+        names = parameter_names(statement.sql)
+        self._width = len(names)  # values in a row
+        self._keys = [name[1:] for name in names if name[1:]]  # in a row that is a mapping; too few if one has no name
         self._most = 0  # rows in a statement
         self._taken: list[Value] = []  # the values of the rows that are not passed to `_bulk` yet
         self._failure: BaseException | None = None  # from `_send`; raised again, as the iterator may have caught it
@@ -108,7 +111,7 @@ class ManyRows:
         is_list = isinstance(rows, (list, tuple))
         are_few = isinstance(rows, (list, tuple)) and len(rows) <= _MAX_UNJOINED_ROWS
         insert = None if are_few else parameter_row(self.statement)
-        if insert is None or insert.width > MAX_PARAMS:
+        if insert is None or self._width > MAX_PARAMS:
             self._one_by_one(left)
             return
         # `_may_join` reads the schema, and a transaction that reads first may be unable to write (BusySnapshot). So the
@@ -116,10 +119,10 @@ class ManyRows:
         if is_part and self._session.transaction.lock is not Lock.WRITE:
             self._one_by_one(islice(left, 1))
         self._receive()
-        self._width = insert.width
         self._most = most_rows(self._width) if self._may_join(insert) else 1
         _log.debug("executemany inserts up to %d rows with one statement", self._most)
-        self._bulk = Bulk(self._session, around=(insert.before, insert.behind), width=self._width, careless=True)
+        around = insert.before, insert.behind
+        self._bulk = Bulk(self._session, around=around, row=insert.repeated, width=self._width, careless=True)
         if is_list:
             self._take_list(left)
         else:
@@ -158,7 +161,7 @@ class ManyRows:
         If that fails, `_take` converts the same rows one by one. It keeps those before a bad row, and raises that row's
         error. If `_take` finds no bad row, the first exception decides what happens:
 
-        - After an Error, the work goes on. The rows only had a form that `_values` cannot convert, such as mappings.
+        - After an Error, the work goes on. The rows only had a form that `_values` cannot convert, such as mixed kinds.
         - Any other exception had another cause, such as a time limit of the program. It is raised, and these rows are
           not sent.
         """
@@ -174,7 +177,10 @@ class ManyRows:
                 raise
 
     def _values(self, rows: list[Any]) -> list[Value]:
-        if not all(map(is_sequence, {*map(type, rows)})) or {*map(len, rows)} != {self._width}:
+        kinds = {*map(type, rows)}
+        if len(self._keys) == self._width and all(issubclass(kind, Mapping) for kind in kinds):
+            return sql_values([row[key] for row in rows for key in self._keys])
+        if not all(map(is_sequence, kinds)) or {*map(len, rows)} != {self._width}:
             raise ProgrammingError(f"each row must be a sequence of {counted(self._width, 'value')}")
         return sql_values(chain.from_iterable(rows))
 
@@ -184,11 +190,12 @@ class ManyRows:
         full = self._most * self._width
         are_plain = plain_types().issuperset
         for row in rows:
-            if not (type(row) is tuple and len(row) == self._width and are_plain(map(type, row))):
-                row = bound(sql, sql_parameters(sql, row))
+            values = tuple([row[key] for key in self._keys if key in row]) if type(row) is dict else row
+            if not (type(values) is tuple and len(values) == self._width and are_plain(map(type, values))):
+                values = bound(sql, sql_parameters(sql, row))
             if len(self._taken) == full or self._failure is not None:
                 self._send()
-            self._taken += row
+            self._taken += values
 
     def flush(self) -> None:
         """Send all rows that were given so far, so that the next statement sees them. Raises Error."""
