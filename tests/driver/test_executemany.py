@@ -1,4 +1,4 @@
-"""`executemany` takes few requests for any form of an INSERT's parameters, and does what Python's sqlite3 does."""
+"""`executemany` does what Python's sqlite3 does, and takes few requests for any form of an INSERT's parameters."""
 
 import sqlite3
 from collections import OrderedDict, defaultdict
@@ -8,6 +8,7 @@ from datetime import date
 import pytest
 
 from dqshell import driver
+from dqshell.errors import Refused
 
 ROWS = 300
 TABLE = "CREATE TABLE t (a UNIQUE, b CHECK (b IS NOT 'bad'), c)"
@@ -133,3 +134,60 @@ def test_a_bad_row_fails_as_in_sqlite3(both, row, bad, error, given):
             connection.executemany(f"{INSERT} {row}", given([*good[:200], bad, *good[200:]]))
     theirs.rollback()  # inside a transaction, we take all rows back
     assert ours.execute(STATE[1]).fetchall() == theirs.execute(STATE[1]).fetchall()
+
+
+def fill(*connections):
+    for connection in connections:
+        connection.executemany(f"{INSERT} (?, 0, 0)", [(i,) for i in range(ROWS)])
+        connection.commit()
+
+
+@pytest.mark.parametrize(
+    ("sql", "row"),
+    [
+        ("UPDATE t SET b = b + :n, c = changes() WHERE a % 100 = :a", lambda i: {"n": i, "a": i % 120}),
+        ("DELETE FROM t WHERE a = ?", lambda i: [i * 7 % 400]),
+        ("UPDATE t SET b = b + 1 WHERE a = 1", lambda _: ()),
+    ],
+)
+def test_updates_and_deletions_take_a_request_for_each_row(cluster, database, sql, row):
+    with (
+        closing(driver.connect(cluster.addresses, database, create=True)) as ours,
+        closing(sqlite3.connect(":memory:")) as theirs,
+    ):
+        ours.execute(TABLE)
+        theirs.execute(TABLE)
+        fill(ours, theirs)
+        rows, before = [*map(row, range(250))], requests(ours)
+        assert after(ours, sql, rows) == after(theirs, sql, rows)
+        assert requests(ours) - before < len(rows) + 15
+
+
+@pytest.mark.parametrize("given", [list, iter])
+@pytest.mark.parametrize("clause", ["ABORT", "FAIL", "ROLLBACK"])
+@pytest.mark.parametrize("later", [("b", 9), (object(), 9), ()], ids=["good", "no value", "too few"])
+def test_no_update_is_run_after_the_one_that_fails(both, clause, later, given):
+    ours, theirs = both
+    fill(ours, theirs)
+    rows = [*[("b", i) for i in range(5)], ("bad", 5), later, ("b", 7), ("b", 8)]
+    for connection, module in (ours, driver), (theirs, sqlite3):
+        left, [(before,)] = given(rows), connection.execute("SELECT total_changes()")
+        with pytest.raises(module.IntegrityError):
+            connection.executemany(f"UPDATE OR {clause} t SET b = ? WHERE a = ?", left)
+        assert connection.execute("SELECT total_changes()").fetchall() == [(before + 5,)]
+        assert given is list or next(left) is later
+    assert ours.in_transaction == theirs.in_transaction
+    theirs.rollback()  # inside a transaction, we take all rows back
+    assert ours.execute(STATE[1]).fetchall() == theirs.execute(STATE[1]).fetchall()
+
+
+def test_each_deletion_is_checked_while_foreign_keys_should_be_off(cluster, database):
+    with closing(driver.connect(cluster.addresses, database, create=True)) as ours:
+        ours.executescript(f"{TABLE}; CREATE TABLE child (a REFERENCES t (a) ON DELETE CASCADE)")
+        fill(ours)
+        ours.execute("INSERT INTO child VALUES (5)")
+        with pytest.warns(RuntimeWarning, match="foreign_keys"):
+            ours.execute("PRAGMA foreign_keys=OFF")
+        with pytest.raises(Refused, match="child"):
+            ours.executemany("DELETE FROM t WHERE a = ?", [(i,) for i in range(10)])
+        assert ours.execute("SELECT count(*) FROM t JOIN child USING (a)").fetchall() == [(1,)]

@@ -54,9 +54,9 @@ class Bulk:
     """Inserts rows into one table. Call `add` for each row and `flush` at the end; rows are applied only when flushed.
 
     `table` and `columns` are SQL, quoted if necessary. Without `columns`, each row has `width` values, one for each
-    column. Instead of `table` and `columns`, `around` may give the SQL before and after the rows, and `row` that of each
-    row by its number. `defaults` has, by position, the SQL that replaces the value DEFAULT in a row. If the table may
-    already have some of the rows, give a `merge` (see merge.py) in place of all these arguments.
+    column. Instead of `table` and `columns`, `around` may give the SQL before and after the rows, and `row` that of
+    each row by its number. `defaults` has, by position, the SQL that replaces the value DEFAULT in a row. If the table
+    may already have some of the rows, give a `merge` (see merge.py) in place of all these arguments.
 
     `rows` and `size` (in bytes) limit a batch. The caller may change them later, as `most_rows` and `most_bytes`.
 

@@ -5,12 +5,14 @@ known to be applied, because a group must be sent again after a failover, or in 
 
     Pack        the rows of one INSERT, as a flat list: (1, 'a') and (2, 'b') are [1, 'a', 2, 'b'], with the width 2
     OneRequest  several whole statements of a script
+    EachRow     the rows of a statement that takes one at a time, such as an UPDATE
 
 A "place" is a position, counted from 0: that of a row in its pack for `row` and `origin`, and otherwise that of a
 column in a row. A "lookalike" is a second value that a field of a file may stand for, such as the number 1 beside the
 text '1'. Only `import --on-conflict` has those (see merge.py).
 """
 
+from collections import deque
 from collections.abc import Callable, Sequence
 from functools import cached_property
 from itertools import chain
@@ -18,6 +20,7 @@ from itertools import chain
 from ...errors import DatabaseError, ProgrammingError
 from ...sqltext.statement import Statement
 from ...sqltext.statement_target import StatementTarget
+from ...wire.messages import Result
 from ...wire.values import MAX_PARAMS, Encoded, ManyParams, Value, decode_params
 from ..node.connection import Connection
 from ..node.exchange import Patience
@@ -150,6 +153,29 @@ class OneRequest(BulkWork):
             connection.exec(f"ROLLBACK TO {_SAVEPOINT};RELEASE {_SAVEPOINT}")
         except ProgrammingError:
             pass  # no such savepoint: nothing was run, or the error ended the whole transaction
+
+
+class EachRow(BulkWork):
+    """Runs a statement once for each of these rows of parameters. The session then checks it only once for all.
+
+    Each row waits for the answer to the one before. If it were sent ahead, it would also run after an error has ended
+    the transaction, and be committed. A guard in its request would prevent that. But up to dqlite 1.18.1, only the
+    first statement of a request can have parameters, and a later node takes twice as long for a row with a guard.
+    """
+
+    def __init__(self, rows: Sequence[Sequence[Value]]) -> None:
+        self.requests = len(rows)
+        self._left = deque(rows)
+        self._changed = self._last_insert_id = 0
+
+    def send(self, connection: Connection, statement: Statement, reply_timeout: Callable[[], Patience]) -> Result:
+        """If the database is locked (Busy), the session calls this again, and it goes on with the refused row."""
+        while self._left:
+            answer = connection.exec_again(statement.sql, self._left[0], None, reply_timeout())
+            self._left.popleft()
+            self._changed += answer.rows_affected
+            self._last_insert_id = answer.last_insert_id
+        return Result(self._last_insert_id, self._changed)
 
 
 def size_of(values: Sequence[Value]) -> int:

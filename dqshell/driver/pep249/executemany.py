@@ -3,15 +3,15 @@
 This is the work behind `Cursor.executemany`. For 300 rows, `INSERT INTO t VALUES (?, ?)` is sent as `INSERT INTO t
 VALUES (?, ?), (?, ?), ...` with up to 127 rows each, through bulk/insert.py. Named parameters get numbers for that.
 bulk/joining.py decides whether rows may be joined. The last row goes alone, so that changes() then returns what it
-would in sqlite3. UPDATE and DELETE run once for each row.
+would in sqlite3. Other statements, such as UPDATE and DELETE, take a request for each row.
 
 Outside a transaction, an error can come after some rows were committed. `after_changes` adds that to the error, so that
 the program does not repeat all rows.
 """
 
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
-from itertools import chain, islice
+from itertools import batched, chain, islice
 from typing import Any
 
 from ...errors import Error, NotApplied, OperationalError, Outcome, ProgrammingError, Refused
@@ -27,7 +27,7 @@ from ...wire.values import MAX_PARAMS, Value
 from ...wording import counted
 from ..bulk.batch import most_rows
 from ..bulk.insert import Bulk
-from ..bulk.pack import Pack
+from ..bulk.pack import EachRow, Pack
 from ..node.signals import came_after_commit, verdict_of, with_other_outcome
 from ..sessions.binding import bound
 from ..sessions.session import Session
@@ -40,6 +40,7 @@ _SUBQUERY = frozenset(("SELECT", "IN"))  # a joined INSERT would evaluate a subq
 _log = ModuleLog(__name__)
 
 _MAX_UNJOINED_ROWS = 4  # sending so few rows one by one is faster than finding out whether they can be joined
+_MAX_ROWS_CHECKED_ONCE = 100  # more would save no time, and the retry rule judges their work as a whole
 
 
 class ManyRows:
@@ -108,11 +109,18 @@ class ManyRows:
         `careless`: it sets no savepoints inside a transaction, because the caller rolls that back after an error.
         """
         left = iter(rows)
-        is_list = isinstance(rows, (list, tuple))
-        are_few = isinstance(rows, (list, tuple)) and len(rows) <= _MAX_UNJOINED_ROWS
-        insert = None if are_few else parameter_row(self.statement)
-        if insert is None or self._width > MAX_PARAMS:
+        listed = rows if isinstance(rows, (list, tuple)) else None
+        if self._width > MAX_PARAMS or (listed is not None and len(listed) <= _MAX_UNJOINED_ROWS):
             self._one_by_one(left)
+            return
+        insert = parameter_row(self.statement)
+        if insert is None:
+            # An iterator gets its next turn only after its row has run. And while foreign keys should be off, the
+            # session must see the values of each DELETE.
+            if is_part and listed and not self._session.foreign_keys.should_be_off:
+                self._each_row(listed)
+            else:
+                self._one_by_one(left)
             return
         # `_may_join` reads the schema, and a transaction that reads first may be unable to write (BusySnapshot). So the
         # first row is inserted alone, which takes the write lock.
@@ -123,17 +131,36 @@ class ManyRows:
         _log.debug("executemany inserts up to %d rows with one statement", self._most)
         around = insert.before, insert.behind
         self._bulk = Bulk(self._session, around=around, row=insert.repeated, width=self._width, careless=True)
-        if is_list:
+        if listed:
             self._take_list(left)
         else:
             self._take(left)
 
-    def _one_by_one(self, rows: Iterator[Any]) -> None:
+    def _each_row(self, rows: Sequence[Any]) -> None:
+        """Do the same as `_one_by_one` inside a transaction, with less CPU time.
+
+        The first row takes the write lock, and the last one tells the session what changes() returns.
+        """
+        first, *others, last = rows
+        sql = self.statement.sql
+        self._one_by_one([first])
+        for chunk in batched(others, _MAX_ROWS_CHECKED_ONCE, strict=False):
+            try:
+                work = EachRow([bound(sql, sql_parameters(sql, row)) for row in chunk])
+            except Error:
+                self._one_by_one(chunk)  # an earlier row may fail first
+            else:
+                self._run_statement(work)
+        self._one_by_one([last])
+
+    def _one_by_one(self, rows: Iterable[Any]) -> None:
         for row in rows:
-            values = sql_parameters(self.statement.sql, row)
-            self._check_transaction()
-            self._receive()
-            self._changed_singly += self._session.run(self.statement, values, is_repeated=True).rows_affected or 0
+            self._run_statement(sql_parameters(self.statement.sql, row))
+
+    def _run_statement(self, values: list[Value] | EachRow) -> None:
+        self._check_transaction()
+        self._receive()
+        self._changed_singly += self._session.run(self.statement, values, is_repeated=True).rows_affected or 0
 
     def _check_transaction(self) -> None:
         """Raise if the caller's transaction has ended, so that the remaining rows are not applied outside of it.

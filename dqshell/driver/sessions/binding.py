@@ -14,6 +14,7 @@ from collections.abc import Callable, Mapping, Sequence
 from ...errors import ProgrammingError
 from ...sqltext.placeholders import parameter_names
 from ...sqltext.statement import Statement
+from ...wire.messages import Result
 from ...wire.values import Encoded, Params, Value
 from ...wording import counted, plural
 from ..node.connection import Connection
@@ -51,7 +52,7 @@ def _named(name: str, values: Mapping[str, Value]) -> Value:
 class BulkWork:
     """Work of several statements or requests that a session runs like one statement. Only inside a transaction.
 
-    It does not report what it changes, or what remains after a failure. The caller must roll that back.
+    It does not report what remains after a failure. The caller must roll that back.
 
     The session keeps the last one. So it must not refer to the session, or a dropped session would keep its locks.
     """
@@ -59,8 +60,13 @@ class BulkWork:
     requests = 1  # how many requests it takes
     updates = False  # whether it may also update rows of the table into which its statement inserts
 
-    def send(self, connection: Connection, statement: Statement, reply_timeout: Callable[[], Patience]) -> None:
-        """Do the work, with a new timeout for each answer. Raises as Connection.exec does."""
+    def send(
+        self, connection: Connection, statement: Statement, reply_timeout: Callable[[], Patience]
+    ) -> Result | None:
+        """Do the work, with a new timeout for each answer. Raises as Connection.exec does.
+
+        Returns what it has changed, if the session is to count that as it does for a single statement.
+        """
         raise NotImplementedError
 
     def parts(self, statement: Statement) -> Sequence[tuple[str, int]]:

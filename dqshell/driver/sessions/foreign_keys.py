@@ -88,7 +88,7 @@ class ForeignKeys:
         self._repeats: dict[str, int] = {}  # for each such table, the statements in a row that added no new source
         self._declared: set[str] = set()  # tables that the session has created with a list of columns, or as temporary
         self._former_names: dict[str, str] = {}  # of the tables that the session has renamed, except its own copies
-        self._should_be_off = False  # the open transaction has ignored PRAGMA foreign_keys=OFF
+        self.should_be_off = False  # the open transaction has ignored PRAGMA foreign_keys=OFF
         self._dropped: list[DroppedTable] = []  # by the open transaction, if that has cost rows of other tables
         self.is_deferring = False  # PRAGMA defer_foreign_keys=ON was set outside a transaction; see `_defer_again`
         self.announced: Sequence[str] = ()  # the user has just agreed that the next statement reaches these tables
@@ -131,7 +131,7 @@ class ForeignKeys:
         elif name == "foreign_keys" and in_transaction:
             on = turns_on(argument)
             is_ignored = on != self.are_enforced(connection)
-            self._should_be_off = is_ignored and not on
+            self.should_be_off = is_ignored and not on
             if is_ignored:
                 _log.info("SQLite ignores PRAGMA foreign_keys here, because a transaction is open")
                 self._link.listener.caveat(ignored_pragma(on))
@@ -144,7 +144,7 @@ class ForeignKeys:
         self._turn_on_again(connection)
         in_transaction = self._transaction.is_open
         if not in_transaction:
-            self._should_be_off = False
+            self.should_be_off = False
             self._dropped.clear()
         if self._dropped:
             self._follow_dropped(statement)
@@ -152,7 +152,7 @@ class ForeignKeys:
         announced, self.announced = self.announced, ()
         if statement.verb == "DROP":
             notice = self._check_drop(connection, statement, announced)
-        elif statement.verb == "DELETE" and self._should_be_off:
+        elif statement.verb == "DELETE" and self.should_be_off:
             self._check_delete(connection, statement, params)
         elif statement.verb == "ALTER" and (name := former_name(statement)) and name not in self._sources:
             self._former_names[new_table(statement)] = self._former_names.pop(name, name)
@@ -247,7 +247,7 @@ class ForeignKeys:
         dropped = DroppedTable(table, losing + further, bool(copies), self._transaction.openers)
         dropped.former_name = self._former_names.get(table, table)
         dropped.is_back = dropped.has_moved = dropped.former_name != table and cascades.exists(dropped.former_name)
-        if losing and (self._should_be_off or self._is_rebuilt(table, losing, copies)):
+        if losing and (self.should_be_off or self._is_rebuilt(table, losing, copies)):
             raise self._refusal_of_drop(dropped, losing)
         losing += further
         if losing and self._transaction.is_open:
@@ -279,7 +279,7 @@ class ForeignKeys:
         rows = f"rows of {', '.join(losing)}"
         keep = _PRAGMA_ADVICE if in_transaction else "Run `PRAGMA foreign_keys=OFF` directly before the DROP"
         advice = f"{keep}, to keep the {rows}. {self._other_ways(dropped, rows)}"
-        if self._should_be_off:
+        if self.should_be_off:
             advice += " In that case, leave the PRAGMA out."
         if not in_transaction:
             advice += (
@@ -330,7 +330,7 @@ class ForeignKeys:
 
     @property
     def _why(self) -> str:
-        if self._should_be_off:
+        if self.should_be_off:
             return "foreign keys are enforced, because PRAGMA foreign_keys=OFF has no effect inside a transaction"
         return "unlike SQLite, dqlite enforces foreign keys by default"
 

@@ -130,8 +130,8 @@ class Sender:
             state.commits.rewrites = True
         if isinstance(params, BulkWork):  # it sends its own requests
             assert state.transaction.is_open
-            params.send(connection, statement, partial(ReplyTimeout, state.link))
-            return Result(connection.address)
+            answer = params.send(connection, statement, partial(ReplyTimeout, state.link))
+            return Result(connection.address) if answer is None else self._note_success(connection, answer)
         if plan.request is RequestKind.QUERY:
             result = self._query_perhaps_with_version(connection, params, limit, is_confirmed)
         else:

@@ -392,3 +392,24 @@ def test_executemany_goes_on_after_a_row_that_was_settled_as_applied(sim):
     sim.fail("COMMIT", LEADERSHIP_LOST.but(runs=True))
     work.run(rows_of(1, 2))
     assert sim.rows == [1, 2]
+
+
+UPDATE = "UPDATE t SET a = a + ?"
+
+
+def test_updates_that_meet_another_writer_go_on_with_the_row_that_was_refused(sim):
+    session = sim.session("INSERT INTO t VALUES (0)", "BEGIN")
+    work = many(session, UPDATE)
+    sim.fail(UPDATE, *[None] * 5, BUSY)
+    work.run(rows_of(*range(10)))
+    session.run("COMMIT")
+    assert (sim.rows, work.changed) == ([sum(range(10))], 10)
+
+
+@pytest.mark.parametrize("fault", [LEADERSHIP_LOST, NOT_LEADER, CRASH.but(runs=True), CTRL_C])
+def test_no_update_follows_one_whose_transaction_was_lost(sim, fault):
+    session = sim.session("INSERT INTO t VALUES (0)", "BEGIN")
+    sim.fail(UPDATE, *[None] * 5, fault)
+    error = failed_many(many(session, UPDATE), rows_of(*range(10)))
+    assert (error.outcome, session.transaction.is_lost, sim.rows) == (Outcome.NOT_APPLIED, True, [0])
+    assert sim.count(UPDATE) == 6
