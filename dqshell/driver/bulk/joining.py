@@ -21,7 +21,7 @@ from ...sqltext.quoting import fold, folded_name
 from ...sqltext.schema import MAIN_AND_TEMP, SchemaObject, SchemaReader
 from ...sqltext.statement_target import StatementTarget
 from ...sqltext.tokens import tokens
-from ..quirks.declared_types import SchemaQuery
+from ..quirks.declared_types import UntypedQuery
 from ..quirks.releases import OUR_NAME_PREFIX
 from ..sessions.session import Session
 
@@ -29,7 +29,7 @@ from ..sessions.session import Session
 def schema_of(session: Session) -> SchemaReader:
     """A reader of the objects that the statements of this session can use. Its methods raise Error."""
     schema = MAIN_AND_TEMP if session.temporary.are_there else "main"
-    return SchemaReader(lambda sql, params: session.run(SchemaQuery(sql), params).fetchall(), schema)
+    return SchemaReader(lambda sql, params: session.run(UntypedQuery(sql), params).fetchall(), schema)
 
 
 def can_join(session: Session, target: StatementTarget, updates: bool = False) -> bool:

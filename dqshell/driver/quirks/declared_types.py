@@ -65,8 +65,11 @@ _MAX_RECENT_WRITES = 16  # beginnings of writes whose table is remembered
 _SCHEMA_CHECK_INTERVAL_SECONDS = 1.0
 
 
-class SchemaQuery(Statement):
-    """A query of our own that reads only the schema. It returns no typed column, so it needs no preparation."""
+class UntypedQuery(Statement):
+    """A query of our own that needs no preparation, because it cannot return a typed column.
+
+    It returns only facts of the schema, or expressions that it lists one by one.
+    """
 
 
 class DeclaredTypes:
@@ -148,7 +151,7 @@ class DeclaredTypes:
         if self._may_be_undone and not in_transaction:
             self._may_be_undone = False
             self._forget()
-        if isinstance(statement, SchemaQuery):
+        if isinstance(statement, UntypedQuery):
             return behind
         if statement.verb in ("SELECT", "VALUES"):
             behind = self._prepare_query(connection, statement.sql, behind)

@@ -36,7 +36,7 @@ from ...system.module_log import ModuleLog
 from ..node.connection import Connection
 from .releases import CRASHES_ON_DUMP, Releases
 from .write_lock import when_unlocked
-lazy from .declared_types import SchemaQuery
+lazy from .declared_types import UntypedQuery
 
 _log = ModuleLog(__name__)
 
@@ -141,7 +141,7 @@ class _Session(Protocol):
 
 
 def _shape_of(session: _Session) -> Shape:
-    return Shape.from_row(session.run(SchemaQuery(SHAPE)).fetchall()[0])
+    return Shape.from_row(session.run(UntypedQuery(SHAPE)).fetchall()[0])
 
 
 def pad(session: _Session) -> bool:

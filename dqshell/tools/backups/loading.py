@@ -118,7 +118,7 @@ class BackupLoader:
 
     def _compare(self, table: FileTable) -> None:
         self.session.progress(f"counting the rows of {table.name}")
-        count = self.session.value(f"SELECT count(*) FROM {quoted(table.name)}")
+        [(count,)] = self.session.query(f"SELECT count(*) FROM {quoted(table.name)}", ())
         if count != table.count:
             raise Error(
                 f"the table {table.name!r} would have {count!r} rows after the restore, but has {table.count} in "

@@ -14,7 +14,7 @@ from typing import Any
 
 from ...driver import Result, Session
 from ...driver.node.crashes import with_one_more_leader
-from ...driver.quirks.declared_types import SchemaQuery
+from ...driver.quirks.declared_types import UntypedQuery
 from ...driver.quirks.shrinking import keeping_copies_safe
 from ...driver.sessions.atomic import Atomic
 from ...driver.sessions.exactly_once.token import TABLE
@@ -113,7 +113,7 @@ class RestoringSession:
 
     def query(self, sql: str, params: Sequence[str]) -> Sequence[Sequence[Any]]:
         """Return all rows of one of dqshell's own queries. No column may have a declared type that servers convert."""
-        return ask(self._session, SchemaQuery(sql), params)
+        return ask(self._session, UntypedQuery(sql), params)
 
     def value(self, sql: str) -> Value:
         """The first value in the first row."""

@@ -16,7 +16,7 @@ sqlite_schema at the end. VACUUM and sqlite3's .dump copy it in the same way.
 
 from collections.abc import Collection, Sequence
 
-from ...driver.quirks.declared_types import SchemaQuery
+from ...driver.quirks.declared_types import UntypedQuery
 from ...driver.sessions.exactly_once.token import TABLE
 from ...errors import Error
 from ...node_data.sqlite_files.unfinished_restore import is_marker, new_marker, staged_among
@@ -77,7 +77,7 @@ class Staging:
         """Give the staged objects the names and the SQL of these `items`, and add the virtual tables among them."""
         self._session.run(f"DROP TABLE {self.marker}")  # this also makes all other connections read the schema again
         # Look up all rowids at once. sqlite_master has no index, so each search for a name would read all of it.
-        places = SchemaQuery("SELECT name, rowid FROM sqlite_master WHERE type <> 'trigger'")
+        places = UntypedQuery("SELECT name, rowid FROM sqlite_master WHERE type <> 'trigger'")
         rowids = {row[0]: row[1] for row in self._session.run(places).fetchall()}
         self._session.set("PRAGMA writable_schema=ON")
         self._edit(

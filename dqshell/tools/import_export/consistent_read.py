@@ -16,12 +16,14 @@ If the leader changes after the output has begun, the command fails. If that nod
 import marshal
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, closing, contextmanager
+from itertools import batched
 from math import inf
 from tempfile import TemporaryFile
 from typing import Any, BinaryIO, Protocol
 
 from ...driver import Result, Session
 from ...driver.node.crashes import died_in_routine, may_ask_another
+from ...driver.quirks.declared_types import UntypedQuery
 from ...driver.quirks.releases import DIES_OF_READERS, HANGS_ON_CUT_RESULTS
 from ...driver.sessions.retry_rule import Attempts
 from ...errors import Error, Interrupted, NodeUnreachable, NotApplied, TimedOut, TransactionLost
@@ -44,6 +46,7 @@ _DATABASE_TO_TABLES_RATIO = 8
 
 _MIN_VALUE_BYTES = 8  # bytes that each value takes on its way, at least
 _FIRST_SAMPLE_ROWS = 64
+_QUERIES_MEASURED_TOGETHER = 8
 _MAX_IN_MEMORY_CHARACTERS = 8 << 20  # characters of output
 
 
@@ -55,6 +58,11 @@ class Queryable(Protocol):
 
 type Plan = Callable[[Queryable], Sequence[Subquery]]
 """Returns the queries for the rows that are wanted. It may read the schema."""
+
+
+def run_untyped(reader: Queryable, sql: str, params: Any = ()) -> Result:
+    """Run a query that qualifies as an UntypedQuery. That spares a session up to two requests, and parsing the SQL."""
+    return reader.run(UntypedQuery(sql), params) if isinstance(reader, Session) else reader.run(sql, params)
 
 
 def read_consistently(
@@ -155,31 +163,40 @@ def _is_small(session: Session, queries: Sequence[Subquery]) -> bool:
     if size <= ALWAYS_SMALL_BYTES:
         return True
     room = min(max(size / _DATABASE_TO_TABLES_RATIO, ALWAYS_SMALL_BYTES), _NEVER_SMALL_BYTES)
-    for query in queries:
-        room -= _size_of(session, query, room)
+    for some in batched(queries, _QUERIES_MEASURED_TOGETHER, strict=False):
+        room -= _size_of(session, some, room)
         if room < 0:
             return False
     return True
 
 
-def _size_of(session: Session, query: Subquery, most: float) -> float:
-    """The bytes of a result, or some number above `most`.
+def _size_of(session: Session, queries: Sequence[Subquery], most: float) -> float:
+    """The bytes of some results together, or some number above `most`.
 
     It measures four times as many rows in each round, so that the node never reads a large table to its end.
     """
-    length = joined(" + ", [f"ifnull(length(CAST({name} AS BLOB)), 0)" for name in query.columns])
-    lengths = query.select(f"{length} AS bytes")
+    sizes = [0.0] * len(queries)
+    unfinished = dict(enumerate(queries))
     sample = _FIRST_SAMPLE_ROWS
-    while True:
-        [(rows, size)] = _numbers(session, f"SELECT count(*), total(bytes) FROM ({lengths} LIMIT {sample})")
-        size += rows * query.width * _MIN_VALUE_BYTES
-        if rows < sample or size > most:
-            return size
+    while unfinished and sum(sizes) <= most:
+        measures = [_measure(place, query, sample) for place, query in unfinished.items()]
+        for place, rows, size in _numbers(session, " UNION ALL ".join(measures)):
+            sizes[place] = size
+            if rows < sample:
+                del unfinished[place]
         sample *= 4
+    return sum(sizes)
 
 
-def _numbers(session: Session, sql: str) -> list[tuple[float, ...]]:
-    return session.run(sql).fetchall()  # type: ignore[return-value]
+def _measure(place: int, query: Subquery, sample: int) -> str:
+    """A query for `place`, and for the number and the bytes of the first `sample` rows."""
+    length = joined(" + ", [f"ifnull(length(CAST({name} AS BLOB)), 0)" for name in query.columns])
+    size = f"total(bytes) + count(*) * {query.width * _MIN_VALUE_BYTES}"
+    return f"SELECT {place}, count(*), {size} FROM ({query.select(f'{length} AS bytes')} LIMIT {sample})"
+
+
+def _numbers(session: Session, sql: str) -> list[tuple[Any, ...]]:
+    return run_untyped(session, sql).fetchall()
 
 
 def _open_copy(stack: ExitStack, session: Session, console: Console, plan: Plan) -> Queryable | None:

@@ -20,6 +20,7 @@ texts whole.
 """
 
 from collections.abc import Collection, Iterator, Sequence
+from functools import partial
 from typing import NamedTuple
 
 from ...driver import Session
@@ -42,7 +43,7 @@ from ...sqltext.subquery import Subquery
 from ...sqltext.tokens import has_open_comment, tokens
 from ...sqltext.virtual_tables import feeding_steps, module_of, option, shadow_names, tables_with_indexed_rowids
 from ...wording import counted, listed, noun_and_names
-from .consistent_read import Queryable, read_consistently
+from .consistent_read import Queryable, read_consistently, run_untyped
 from .nul_texts import WholeTexts
 
 
@@ -59,6 +60,7 @@ class _Rows(NamedTuple):
 type _Part = str | _Rows  # a text to write as it is, or rows to read
 
 _COMMIT = "COMMIT;\n"
+_MAX_TABLES_LOOKED_UP_SINGLY = 10
 
 # SQLite's own tables cannot be created. These statements make them ready for their rows.
 _RESTORED_INTERNALS = {
@@ -88,7 +90,8 @@ class SqlDump:
         self._may_be_damaged = may_be_damaged
         self._session = session
         self._reader: Queryable = session
-        self._schema = SchemaReader(lambda sql, params: self._reader.run(sql, params).fetchall())
+        self._schema = SchemaReader(lambda sql, params: run_untyped(self._reader, sql, params).fetchall())
+        self._stored: dict[str, Table] = {}  # by name, if so many are dumped that all were read with one query
         self._console = console
         self._patterns = patterns
         self._options = options
@@ -139,12 +142,13 @@ class SqlDump:
         WholeTexts needs a name for each column, but the output does not use these names.
         """
         names = ["_"] * len(rows.columns)
-        table = self._schema.table(rows.table) if self._may_be_damaged else None
+        whole = partial(WholeTexts, reader, names=names, is_untyped=True)
+        table = self._look_up(rows.table) if self._may_be_damaged else None
         if table is None:
-            return [WholeTexts(reader, rows.sql, names)]
+            return [whole(rows.sql)]
         try:
             if not _has_zeroed_rows(reader, table):
-                return [WholeTexts(reader, rows.sql, names)]  # its search reads all values, and so meets any damage
+                return [whole(rows.sql)]  # its search reads all values, and so meets any damage
             self._damage = self._damage or f"the table {rows.table!r} is damaged: it has zeros in place of rows"
         except Error as error:
             if not _is_damage(error):
@@ -152,7 +156,7 @@ class SqlDump:
             self._damage = error.reason
         parts = _readable_parts(reader, table, Subquery(rows.sql, len(names)))
         self._saved[rows.table] = sum(parts.values())
-        return [WholeTexts(reader, sql, names) for sql in parts]
+        return [whole(sql) for sql in parts]
 
     def _report_damage(self) -> None:
         """Raise Error if a table was damaged."""
@@ -201,6 +205,8 @@ class SqlDump:
         if virtual:
             self._indexed_by_rowid = tables_with_indexed_rowids(self._schema.objects())
         dumped = {name: sql for name, sql in tables if name not in staged}
+        stored = self._schema.stored_tables() if len(dumped) > _MAX_TABLES_LOOKED_UP_SINGLY else []
+        self._stored = {table.name: table for table in stored}
         if self._data_only:
             yield from self._data(list(dumped), [table for table in virtual if table.name in dumped])
         else:
@@ -283,15 +289,16 @@ class SqlDump:
         copy, the query is built without columns on purpose: it fails, and consistent_read.py then plans again on the
         server, whose SQLite may be newer.
         """
-        columns = [column.name for column in self._schema.columns(name) if not column.is_generated]
+        table = self._look_up(name)
+        columns = [column.name for column in table.writable_columns] if table else []
         if not columns and self._reader is self._session:
             advice = "A newer SQLite has written it, or it is damaged. To dump other tables, name them after .dump."
             raise Error(f"SQLite cannot read the definition of the table {name!r}", advice=advice)
-        # Every message of a result repeats the names, so make them short.
-        selected = [f"{quoted(column)} AS _" for column in columns]
+        # The + keeps servers from converting a DATETIME or BOOLEAN. Each message repeats the names, so they are short.
+        selected = [f"+{quoted(column)} AS _" for column in columns]
         rowid = ""
-        if "preserve_rowids" in self._options or fold(name) in self._indexed_by_rowid:
-            rowid = self._rowid(name)
+        if table and ("preserve_rowids" in self._options or fold(name) in self._indexed_by_rowid):
+            rowid = self._rowid(table)
         if rowid:
             columns.insert(0, rowid)
             selected.insert(0, rowid)
@@ -319,20 +326,22 @@ class SqlDump:
             result.close()
         renderer.finish()
 
-    def _rowid(self, name: str) -> str:
+    def _look_up(self, name: str) -> Table | None:
+        return self._stored.get(name) or self._schema.table(name)
+
+    def _rowid(self, table: Table) -> str:
         """The name of a rowid worth preserving; "" if there is none, or if a column represents it."""
-        table = self._schema.table(name)
-        if table is None or not table.hidden_rowid:
-            return ""
+        if not table.hidden_rowid or table.name in self._stored:
+            return table.hidden_rowid
         # A virtual table may lack a rowid although the schema does not show that.
         try:
-            self._fetch(f"SELECT {table.hidden_rowid} FROM main.{quoted(name)} LIMIT 0")
+            self._fetch(f"SELECT {table.hidden_rowid} FROM main.{quoted(table.name)} LIMIT 0")
         except ProgrammingError:
             return ""
         return table.hidden_rowid
 
     def _fetch(self, sql: str) -> list[tuple[str, ...]]:
-        return self._reader.run(sql).fetchall()  # type: ignore[return-value]
+        return run_untyped(self._reader, sql).fetchall()  # type: ignore[return-value]
 
     def _write(self, text: str) -> None:
         if self._console.on_terminal:  # names may contain control characters, too
@@ -388,7 +397,9 @@ def _has_zeroed_rows(reader: Queryable, table: Table) -> bool:
     count = f"SELECT count(*) FROM main.{quoted(table.name)}"
     # A table may have a real row with the rowid 0. A search by the key finds only that one, and no zeroed rows.
     real_ones = f"({count} WHERE {_sort_key(table)[0]} = 0)" if table.rowid_names else "0"
-    [(has_any,)] = reader.run(f"SELECT ({count} NOT INDEXED WHERE {_is_zeroed(table)}) > {real_ones}").fetchall()
+    [(has_any,)] = run_untyped(
+        reader, f"SELECT ({count} NOT INDEXED WHERE {_is_zeroed(table)}) > {real_ones}"
+    ).fetchall()
     return bool(has_any)
 
 

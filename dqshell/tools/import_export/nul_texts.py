@@ -21,7 +21,7 @@ from ...sqltext.statement import Statement
 from ...sqltext.subquery import Subquery
 from ...wire.values import Value
 from ...wording import listed
-from .consistent_read import Queryable
+from .consistent_read import Queryable, run_untyped
 
 _MAX_NAMED_COLUMNS = 5
 _ENCODINGS = {"61": "utf-8", "6100": "utf-16le", "0061": "utf-16be"}  # by the bytes of the letter a
@@ -62,13 +62,19 @@ class WholeTexts:
     """Runs a query so that its texts arrive whole. If no text has a NUL, the original query is run.
 
     The constructor already makes the search. `reader` is a session, or a local copy of the database. `conditions` has,
-    for each column, the other values that the search is to look for.
+    for each column, the other values that the search is to look for. `is_untyped`: the query lists only expressions.
     """
 
     def __init__(
-        self, reader: Queryable, sql: str, names: Sequence[str], conditions: Sequence[Conditions] = ()
+        self,
+        reader: Queryable,
+        sql: str,
+        names: Sequence[str],
+        conditions: Sequence[Conditions] = (),
+        is_untyped: bool = False,
     ) -> None:
         self._reader = reader
+        self._is_untyped = is_untyped
         self.names = names  # of the query's columns; without them, no NUL is looked for
         self._query = Subquery(sql, len(names))
         self._places = self._query.columns  # the names by which an outer query refers to these columns
@@ -79,14 +85,14 @@ class WholeTexts:
         self.cut = [place for place, found in enumerate(self.found) if ColumnFindings.NUL in found]
         if self.cut:
             # A new connection knows the encoding only once it has read the schema.
-            [(letter,)] = reader.run("SELECT hex('a') FROM sqlite_master LIMIT 1").fetchall()
+            [(letter,)] = run_untyped(reader, "SELECT hex('a') FROM sqlite_master LIMIT 1").fetchall()
             self._encoding = _ENCODINGS[str(letter)]
 
     def _find(self) -> list[set[ColumnFindings]]:
         if not self.names:
             return []
         seen: list[set[Value]] = [set() for _ in self.names]
-        for page in self._reader.run(self._search()).pages:
+        for page in run_untyped(self._reader, self._search()).pages:
             for place, flags in enumerate(zip(*page, strict=True)):
                 seen[place].update(flags)
         return [{found for found in ColumnFindings if found in flags} for flags in seen]
@@ -98,15 +104,16 @@ class WholeTexts:
         most on a server that `needs_cleanup`, where each query must be read to its end. The exception is for older
         servers (RUNS_ALONE), which answer nobody else while they run a statement.
         """
-        tests = list(map(Conditions.test, self._conditions, self._places, strict=False))
-        flags = ", ".join(f"{test} AS _" for test in tests)  # each message repeats the names
-        any_flag = joined(" OR ", tests)
+        places = self._places
+        tests = [f"{wanted.test(place)} AS {place}" for wanted, place in zip(self._conditions, places, strict=False)]
+        # The long tests stand behind FROM, where the driver need not read them to count the columns.
+        flags = f"{', '.join(places)} FROM ({self._query.select(', '.join(tests))}) WHERE {joined(' OR ', places)}"
         reader = self._reader
         if isinstance(reader, Session) and reader.kind.may(RUNS_ALONE) and not needs_cleanup(reader.kind):
             # These older servers serve nobody else until a query has filled a message. Every 16th row is added, so
             # that one is full after about 4,000 rows. On newer servers, a long result is the greater risk.
-            return f"{self._query.select(flags)} WHERE {any_flag} OR random() % 16 = 0"
-        return f"{self._query.select(f'DISTINCT {flags}')} WHERE {any_flag}"
+            return f"SELECT {flags} OR random() % 16 = 0"
+        return f"SELECT DISTINCT {flags}"
 
     def check_no_nul(self, advice: str) -> None:
         """Raise Error if a text has a NUL, for a caller that cannot write such a text whole."""
@@ -116,12 +123,13 @@ class WholeTexts:
 
     def run(self) -> Result:
         """Run the query. Read the result through `pages`, because its texts may be hex digits."""
-        if not self.cut:
-            return self._reader.run(self._query.sql)
-        values = self._places.copy()
-        for place in self.cut:
-            values[place] = texts_as_hex(values[place])
-        return self._reader.run(self._query.select(", ".join(f"{value} AS _" for value in values)))
+        sql = self._query.sql
+        if self.cut:
+            values = self._places.copy()
+            for place in self.cut:
+                values[place] = texts_as_hex(values[place])
+            sql = self._query.select(", ".join(f"{value} AS _" for value in values))
+        return run_untyped(self._reader, sql) if self._is_untyped else self._reader.run(sql)
 
     def pages(self, result: Result) -> Iterator[list[tuple[Value, ...]]]:
         """Return the pages of the result, with whole texts."""

@@ -136,6 +136,38 @@ def test_it_is_one_moment_whoever_writes_meanwhile(filled: Shell, cluster: Sandb
     assert not session.transaction.is_open
 
 
+MANY_TABLES = 40
+SMALL_TABLE = """CREATE TABLE t{0} (name TEXT, price REAL, ok BOOLEAN, at DATETIME, twice AS (price * 2));
+    INSERT INTO t{0} (rowid, name, price, ok, at) VALUES (3, 'a', 2, 1, '2024-01-31'), (9, NULL, 0.5, NULL, NULL);"""
+
+
+@pytest.mark.parametrize("options", ["", "--preserve-rowids"])
+@pytest.mark.parametrize("small_bytes", [1 << 30, 1 << 16], ids=["small", "measured"])
+def test_many_tables_take_few_requests_and_come_back(
+    shell: Shell, options: str, small_bytes: int, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("dqshell.tools.import_export.consistent_read.ALWAYS_SMALL_BYTES", small_bytes)
+    wide = ", ".join(f"c{number} DATE DEFAULT ('a' || char(0))" for number in range(600))
+    script = f"""BEGIN; {"".join(map(SMALL_TABLE.format, range(MANY_TABLES)))}
+        UPDATE t7 SET name = 'a' || char(0) || 'b', at = char(0) WHERE ok;
+        CREATE TABLE wide (plain DATE, {wide}); INSERT INTO wide (plain) VALUES (NULL); COMMIT;"""
+    shell.run(script)
+    connection = shell.interpreter.session._state.link.connection
+    before = connection.requests
+    dump = shell.run(f".dump {options}\n")
+    assert (shell.errors, connection.closed) == ("", False)
+    assert connection.requests - before <= 3 * MANY_TABLES
+
+    def content(sql: str) -> list[object]:
+        with closing(sqlite3.connect(":memory:")) as referee:
+            referee.executescript(sql)
+            columns = "rowid, *" if options else "*"
+            names = [name for (name,) in referee.execute("SELECT name FROM sqlite_schema")]
+            return [(name, repr(referee.execute(f"SELECT {columns} FROM {name}").fetchall())) for name in names]
+
+    assert content(dump) == content(script)
+
+
 def test_a_text_that_is_not_utf_8_comes_back(shell: Shell) -> None:
     shell.run("CREATE TABLE t (a); INSERT INTO t VALUES (CAST(x'41e9' AS TEXT)), ('é');")
     dump = shell.run(".dump\n")
