@@ -2,11 +2,14 @@
 
 Run it by `./dev bench many_tables [COUNT...]`. The files are just above and below 16 MiB, unless the tables alone need
 more. SQLite reads all of sqlite_schema for each CREATE and DROP, so neither way is linear, but the ratio must hold.
+
+It also counts the requests of `.dump` for these tables.
 """
 
 import sqlite3
 import sys
 import tempfile
+import time
 from contextlib import closing
 from pathlib import Path
 from unittest.mock import patch
@@ -38,6 +41,15 @@ def cost(sandbox: Sandbox, file: Path, *, in_batches: bool) -> float:
     return cpu_time(node) - before
 
 
+def dump_cost(sandbox: Sandbox, tables: int, trace: Path) -> str:
+    dump = ("-s", sandbox.addresses[0], "bench", ".dump t%")
+    assert within(*dump, DQSHELL_TRACE=str(trace)).code == 0
+    requests = trace.read_text().count(" > #")
+    begun = time.process_time()
+    assert within(*dump).code == 0
+    return f"{(time.process_time() - begun) / tables * 1e3:.2f} ms of CPU for each, requests {requests / tables:.2f}"
+
+
 def main(*counts: str) -> None:
     for count in map(int, counts or ("300", "3000")):
         with tempfile.TemporaryDirectory() as files, Sandbox.private(1) as sandbox:
@@ -45,6 +57,7 @@ def main(*counts: str) -> None:
             make(below, count, 4000)
             make(above, count, 4200)
             cost(sandbox, below, in_batches=False)  # so that both have tables to drop
+            print(f".dump of {count} tables: {dump_cost(sandbox, count, Path(files, 'trace'))}", flush=True)
             once, batches = [], []
             for _ in range(TURNS):
                 once.append(cost(sandbox, below, in_batches=False))

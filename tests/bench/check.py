@@ -15,6 +15,7 @@ _INSERTS = ("autocommit", "transaction", "session")
 _KEYS = ("integer key", "text key", "no key")
 _KINE_TABLES = ("backlog", "objects")
 _LOADS = ("restore", "import")
+_PARAMETER_FORMS = ("names", "numbers", "a name twice")
 _RESTORES = ("wide", "narrow", "many", "index")
 _SHAPES = ("narrow", "wide")
 
@@ -47,6 +48,12 @@ GOALS = {
         *[(f"{manner}, beside the release", "ratio", "<=", 1.1) for manner in (*_INSERTS, "commit")],
         # dqlite-dbapi. A program must not get slower by choosing our driver.
         *[(f"{manner}, beside the peer", "ratio", "<=", 1) for manner in (*_INSERTS, "commit")],
+    ],
+    "executemany": [
+        # The same INSERT with question marks. The limit fails if the rows no longer travel together.
+        *[(f"{form}, {given}", "ratio", "<=", 2.5) for given in ("list", "iterator") for form in _PARAMETER_FORMS],
+        # A bare client that waits for each answer, too. This is a ceiling.
+        ("UPDATE, 5,000 rows, list", "ratio", "<=", 3.5 * NOISE),
     ],
     # A bare client that sends each INSERT alone. The limit fails if they no longer travel together.
     "dump": [("  dqshell takes", "", "<=", 0.4)] * 2,
@@ -123,8 +130,12 @@ GOALS = {
     # The database. From dqlite 1.18.2 on, an import of a million rows misses this goal, to keep its commits safe.
     "random_keys": [(f"{way} of {rows} rows", "ratio", "<=", 4) for rows in ("100,000", "1,000,000") for way in _LOADS]
     * 4,
-    # One transaction. This is a ceiling for what batches and the swap cost the node.
-    "many_tables": [(f"{count} tables", "ratio", "<=", 3) for count in (300, 3000)],
+    "many_tables": [
+        # One transaction. This is a ceiling for what batches and the swap cost the node.
+        *[(f"{count} tables", "ratio", "<=", 3) for count in (300, 3000)],
+        # For each table: the search for NULs, the rows, and a share of the questions about the schema and the size.
+        *[(f".dump of {count} tables", "requests", "<=", 3) for count in (300, 3000)],
+    ],
     "guards": [
         ("single INSERTs", "ratio", "<=", 5),  # the same tables with TEXT columns, which need no guard
         ("the script", "ratio", "<=", 6),  # the same script without its INSERTs
