@@ -1,11 +1,11 @@
 """How each kind of statement is sent, by its transaction, the settings and the release."""
 
-from itertools import product
+from itertools import combinations, product
 
 import pytest
 
 from dqshell.driver.quirks.releases import KINDS, NARROW_KINDS
-from dqshell.driver.sessions.send_plan import Begin, Commit, Phase, SendPlan, Situation, Wrapping, plan_for
+from dqshell.driver.sessions.send_plan import Begin, Commit, Phase, SendPlan, Situation, Wrapping, plan_for, usual_plan
 from dqshell.sqltext.statement import Statement
 from tests.driver.test_outcome import STATEMENTS, STATES
 from tests.driver.test_transaction import opened
@@ -132,3 +132,17 @@ def test_whatever_may_commit_has_a_token_or_leaves_its_outcome_in_doubt() -> Non
         assert commits == (has_token or found.phase is Phase.COMMITTING), (sql, earlier, found)
         assert (found.begin is not Begin.NONE) == (found.commit in (Commit.BEHIND, Commit.LATER)), (sql, found)
         assert not earlier or found.begin is Begin.NONE, (sql, earlier, found)
+
+
+def test_the_usual_plans_hold_in_any_situation() -> None:
+    facts = Situation._fields[1:]
+    situations = [but(Situation(kind), *pair) for kind in (*KINDS, *NARROW_KINDS) for pair in combinations(facts, 2)]
+    statements = [*STATEMENTS, INSERT, RETURNING, "SELECT 1", "SELECT optimize(t) FROM t"]
+    usual = set()
+    for statement, earlier in product(map(Statement, statements), [*STATES, WROTE]):
+        transaction = opened(*earlier)
+        for situation in situations:
+            if found := usual_plan(statement, transaction, situation.is_repeated):
+                assert found == plan_for(statement, transaction, situation), (statement.sql, earlier, situation)
+                usual.add(found.request.name)
+    assert usual == {"QUERY", "EXEC", "PREPARED"}

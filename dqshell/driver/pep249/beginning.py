@@ -193,7 +193,8 @@ class Beginning:
             if statement.writes:
                 self._allow_write()  # it may have read in an earlier one; see `_allow_foreign_keys`
         else:
-            session.transaction.ended()  # if the last BEGIN has failed, that must not stop a query
+            if session.transaction.is_lost:  # the last BEGIN has failed, which must not stop a query
+                session.transaction.ended()
             if self.commits_early and statement.verb in _COMMIT_AT_ONCE and not self.objection:
                 return
             if statement.control == SAVEPOINT or self._writes_to_database(statement):

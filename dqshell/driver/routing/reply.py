@@ -67,14 +67,13 @@ class ReplyTimeout:
     def __call__(self, silent: float) -> float:
         """How many seconds to wait now, after `silent` seconds without data. Raises NoAnswer, TimedOut."""
         limits = self._link.limits
-        # A shortcut for the usual case: the first wait for an answer without rows, and no limit for the statement.
-        if not (silent or self.has_rows) and self._limit is None:
-            self._time_asking_others = 0.0
-            return min(limits.step, limits.silence or _PAUSE_SECONDS, _PAUSE_SECONDS)
-        self._check_after_gap(silent)
-        # The time in which we ask the other nodes is silence, too, but the connection does not count it.
+        if self.has_rows:
+            self._check_after_gap(silent)
         if not silent:
             self._time_asking_others = 0.0
+            if self._limit is None:  # a shortcut for the usual case
+                return min(limits.step, limits.silence or _PAUSE_SECONDS, _PAUSE_SECONDS)
+        # The time in which we ask the other nodes is silence, too, but the connection does not count it.
         silent += self._time_asking_others
         wait = self._next_wait(silent)
 
@@ -97,7 +96,7 @@ class ReplyTimeout:
         link = self._link
         now = clock.monotonic()
         gap, self._last_call = now - self._last_call, now
-        reads_on_after_gap = gap > _MAX_ANSWER_GAP_SECONDS and self.has_rows and not silent
+        reads_on_after_gap = gap > _MAX_ANSWER_GAP_SECONDS and not silent
         if reads_on_after_gap and link.kind.may(CRASHES_ON_LATE_READERS):
             if link.has_moved():
                 _log.info("%s has lost the leadership; reading the rest of the result would crash it", link.address)

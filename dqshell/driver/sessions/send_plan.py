@@ -131,6 +131,20 @@ class Situation(NamedTuple):
     goes_alone: bool = False
 
 
+_AS_EXEC = SendPlan(Wrapping.NONE, RequestKind.EXEC, Begin.NONE, Commit.NONE, FirstCheck.NONE, Phase.HARMLESS, False)
+_AS_PREPARED = _AS_EXEC._replace(request=RequestKind.PREPARED)
+_AS_QUERY = _AS_EXEC._replace(request=RequestKind.QUERY)
+
+
+def usual_plan(statement: Statement, transaction: Transaction, is_repeated: bool) -> SendPlan | None:
+    """What `plan_for` returns in any situation, for the most frequent statements; None for others. This is quicker."""
+    if statement.verb == "SELECT" and statement.reads:
+        return _AS_QUERY
+    if statement.changes_rows and transaction.is_open and not statement.returning:
+        return _AS_PREPARED if is_repeated else _AS_EXEC
+    return None
+
+
 def plan_for(statement: Statement, transaction: Transaction, situation: Situation) -> SendPlan:
     wrapping = _wrapping(statement, transaction, situation)
     request = _request_kind(statement, situation)

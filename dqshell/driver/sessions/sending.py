@@ -23,7 +23,18 @@ from ..quirks.releases import BEGINS_WRITES_WITH_ROWS
 from ..routing.reply import DATA_VERSION, DataVersion, ReplyTimeout, Result
 from .binding import BulkWork
 from .further_rows import MeasuredDelete
-from .send_plan import Begin, Commit, FirstCheck, Phase, RequestKind, SendPlan, Situation, Wrapping, plan_for
+from .send_plan import (
+    Begin,
+    Commit,
+    FirstCheck,
+    Phase,
+    RequestKind,
+    SendPlan,
+    Situation,
+    Wrapping,
+    plan_for,
+    usual_plan,
+)
 from .state import State
 
 _log = ModuleLog(__name__)
@@ -89,6 +100,8 @@ class Sender:
 
     def plan(self, params: Params | BulkWork, goes_alone: bool = False) -> SendPlan:
         state = self.state
+        if plan := usual_plan(self.order.statement, state.transaction, self.order.is_repeated):
+            return plan
         situation = Situation(
             release=state.link.kind,
             unsafe=state.unsafe,
