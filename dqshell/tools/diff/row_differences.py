@@ -53,7 +53,7 @@ class TableSide:
         self.columns = {fold(column.name): column for column in table.columns}
         self.rowid = next(iter(table.rowid_names), "")
         self.key = {quoted(fold(name)): "BINARY" for name in table.primary_key}
-        for index in reader.indexes(item.name):
+        for index in reader.indexes(item.name) if table.has_key_index else ():
             if index.origin == "pk":
                 self.key = {quoted(fold(name or "")): _known(collation) for name, collation in index.columns}
         if item.is_virtual:  # the module keeps its rowids

@@ -101,7 +101,7 @@ class _Comparer:
         self._names.update(name for item in objects if item.is_stored_table for name in _columns(item))
 
     def differences(self, old: SchemaObject, new: SchemaObject) -> Iterator[SchemaDifference]:
-        if self._normal(read_tokens(old.sql)) == self._normal(read_tokens(new.sql)):
+        if old.sql == new.sql or self._normal(read_tokens(old.sql)) == self._normal(read_tokens(new.sql)):
             return
         if not (old.is_stored_table and new.is_stored_table):
             yield _whole(new, old, new)
