@@ -21,7 +21,7 @@ from ...errors import DatabaseError, ProgrammingError
 from ...sqltext.statement import Statement
 from ...sqltext.statement_target import StatementTarget
 from ...wire.messages import Result
-from ...wire.values import MAX_PARAMS, Encoded, ManyParams, Value, decode_params
+from ...wire.values import MAX_PARAMS, Encoded, ManyParams, Params, Value, decode_params
 from ..node.connection import Connection
 from ..node.exchange import Patience
 from ..sessions.binding import BulkWork
@@ -163,7 +163,7 @@ class EachRow(BulkWork):
     first statement of a request can have parameters, and a later node takes twice as long for a row with a guard.
     """
 
-    def __init__(self, rows: Sequence[Sequence[Value]]) -> None:
+    def __init__(self, rows: Sequence[Params]) -> None:
         self.requests = len(rows)
         self._left = deque(rows)
         self._changed = self._last_insert_id = 0

@@ -217,7 +217,7 @@ class ManyRows:
         full = self._most * self._width
         are_plain = plain_types().issuperset
         for row in rows:
-            values = tuple([row[key] for key in self._keys if key in row]) if type(row) is dict else row
+            values: Any = tuple([row[key] for key in self._keys if key in row]) if type(row) is dict else row
             if not (type(values) is tuple and len(values) == self._width and are_plain(map(type, values))):
                 values = bound(sql, sql_parameters(sql, row))
             if len(self._taken) == full or self._failure is not None:
