@@ -37,10 +37,10 @@ class Preparation:
         self._keeper = keeper
         self._creation = creation
         self._order = order
-        # No release crashes on an ordinary change of rows, so the most common statements skip those checks.
+        # No release crashes on an ordinary change of rows, or on BEGIN and COMMIT, so these skip those checks.
         statement = order.statement
         is_ordinary = statement.changes_rows and not (statement.returning or statement.mentions("sqlite_"))
-        self._is_checked = not (state.unsafe or is_ordinary)
+        self._is_checked = not (state.unsafe or is_ordinary or statement.control)
         self._has_values_in_text = False  # whether `values` has written the parameters into the SQL
         self._has_lost_leader = False  # see `_check_lost_leader`
 
