@@ -3,7 +3,7 @@
 from binascii import b2a_base64
 from typing import Final
 
-_DECIMALS: Final = [f"{number:03}".rstrip("0") or "0" for number in range(1000)]  # of so many thousandths
+_DECIMALS: Final = ["." + (f"{number:03}".rstrip("0") or "0") for number in range(1000)]  # of so many thousandths
 
 
 def real_text(x: float) -> str:
@@ -16,7 +16,7 @@ def real_text(x: float) -> str:
     if 0.0 < x < 1e12:
         thousandths = round(x * 1000.0)
         if float(thousandths) / 1000.0 == x:
-            return f"{thousandths // 1000}.{_DECIMALS[thousandths % 1000]}"
+            return str(thousandths // 1000) + _DECIMALS[thousandths % 1000]
     text = repr(x)
     if "n" in text:  # "nan", "inf" or "-inf"
         return "null" if text == "nan" else text.replace("inf", "1e999")

@@ -1,4 +1,4 @@
-"""Decode the headers and values of rows, whose format rows.py describes.
+"""Decode the values of rows, whose format rows.py describes.
 
 A long result spends much of its time here, so this is one of the modules that a package compiles.
 """
@@ -9,84 +9,75 @@ from typing import Any
 from ..errors.classes import RemoteProtocolError
 from .values import BLOB, BOOLEAN, FLOAT, INTEGER, ISO8601, NULL, TEXT, UNIXTIME, Value, decode_blob, decode_text
 
-_CONVERTED = {UNIXTIME: INTEGER, ISO8601: TEXT, BOOLEAN: INTEGER}  # dqlite's own types, and how each is sent
-_MAX_CACHED_HEADERS = 1000
 # Compiled code searches and cuts a str much faster than bytes. So a body is copied into one, unless it is very long.
 _MAX_COPIED_BYTES = 1 << 16
 
 
-class Headers:
-    """Decodes the headers of rows with `count` columns, and remembers them in `known`, because most of them repeat."""
+class RowReader:
+    """Decodes rows of `count` columns. `has_converted` says whether a value had one of dqlite's own types."""
 
     def __init__(self, count: int) -> None:
         self.count = count
-        self.words = (count + 15) // 16  # the size of a header
-        self.known: dict[int | bytes, list[int]] = {}
-        self.has_converted = False  # whether a header had one of dqlite's own types
+        self.has_converted = False
 
-    def learn(self, key: int | bytes, header: bytes) -> list[int]:
-        """SQLite's type for each value of a row with this header. Raises RemoteProtocolError."""
+    def read(self, body: bytes, start: int, stop: int, end: int) -> tuple[list[tuple[Value, ...]], int]:
+        """Decode the rows that begin at the offset `start` or later, and before `stop`. None may reach beyond `end`.
+
+        Also returns the offset after the last one. Raises RemoteProtocolError.
+        """
         if not self.count:
             raise RemoteProtocolError("a row without columns")
-        codes = [code for byte in header for code in (byte & 15, byte >> 4)][: self.count]
-        if any(code in _CONVERTED for code in codes):
-            self.has_converted = True
-            codes = [_CONVERTED.get(code, code) for code in codes]
-        if len(self.known) >= _MAX_CACHED_HEADERS:
-            self.known.clear()
-        self.known[key] = codes
-        return codes
+        try:
+            rows, behind = self._read(body, start, stop, end)
+        except IndexError:
+            raise RemoteProtocolError("a value is cut off") from None
+        if behind > end:
+            raise RemoteProtocolError("a value is cut off")
+        return rows, behind
 
-
-def decode_rows(body: bytes, start: int, stop: int, end: int, headers: Headers) -> tuple[list[tuple[Value, ...]], int]:
-    """Decode the rows that begin at the offset `start` or later, and before `stop`. None may reach beyond `end`.
-
-    Also returns the offset after the last one. Raises RemoteProtocolError.
-    """
-    try:
-        rows, behind = _decode(body, start, stop, end, headers)
-    except IndexError:
-        raise RemoteProtocolError("a value is cut off") from None
-    if behind > end:
-        raise RemoteProtocolError("a value is cut off")
-    return rows, behind
-
-
-def _decode(body: bytes, start: int, stop: int, end: int, headers: Headers) -> tuple[list[tuple[Value, ...]], int]:
-    """The loop of `decode_rows`. To save time, it leaves the bounds of numbers to the views, which raise IndexError."""
-    integers, reals = _as_numbers(body, end)
-    chars = body.decode("latin-1") if len(body) <= _MAX_COPIED_BYTES else ""
-    known, header_words = headers.known, headers.words
-    rows: list[tuple[Value, ...]] = []
-    row: list[Value] = [None] * headers.count
-    word, stop_word = start // 8, stop // 8
-    while word < stop_word:
-        key = integers[word] if header_words == 1 else body[word * 8 : (word + header_words) * 8]
-        codes = known.get(key) or headers.learn(key, body[word * 8 : (word + header_words) * 8])
-        word += header_words
-        for place, code in enumerate(codes):
-            if code == INTEGER:
-                row[place] = integers[word]
-            elif code == TEXT:
-                at = word * 8
-                nul = chars.find("\0", at)
-                if nul >= 0 and (text := chars[at:nul]).isascii():
-                    row[place], word = text, nul // 8
+    def _read(self, body: bytes, at: int, stop: int, end: int) -> tuple[list[tuple[Value, ...]], int]:
+        """To save time, this leaves the bounds of numbers to the views, which raise IndexError."""
+        integers, reals = _as_numbers(body, end)
+        chars = body.decode("latin-1") if len(body) <= _MAX_COPIED_BYTES else ""
+        header_bytes = (self.count + 15) // 16 * 8
+        rows: list[tuple[Value, ...]] = []
+        row: list[Any] = [None] * self.count
+        while at < stop:
+            header = at
+            at += header_bytes
+            for place in range(self.count):
+                two_codes = body[header + place // 2]
+                code = two_codes >> 4 if place % 2 else two_codes & 15
+                if code > NULL:
+                    code = self._sent_as(code)
+                if code == INTEGER:
+                    row[place] = integers[at // 8]
+                    at += 8
+                elif code == TEXT:
+                    nul = chars.find("\0", at)
+                    if nul >= 0 and (text := chars[at:nul]).isascii():
+                        row[place], at = text, nul // 8 * 8 + 8
+                    else:
+                        row[place], at = decode_text(body, at, end)
+                elif code == FLOAT:
+                    row[place] = reals[at // 8]
+                    at += 8
+                elif code == NULL:
+                    row[place] = None
+                    at += 8
+                elif code == BLOB:
+                    row[place], at = decode_blob(body, at, end)
                 else:
-                    row[place], behind = decode_text(body, at, end)
-                    word = behind // 8 - 1
-            elif code == FLOAT:
-                row[place] = reals[word]
-            elif code == NULL:
-                row[place] = None
-            elif code == BLOB:
-                row[place], behind = decode_blob(body, word * 8, end)
-                word = behind // 8 - 1
-            else:
-                raise RemoteProtocolError(f"a value of the unknown type {code}")
-            word += 1  # until here, it was the last word of the value
-        rows.append(tuple(row))
-    return rows, word * 8
+                    raise RemoteProtocolError(f"a value of the unknown type {code}")
+            rows.append(tuple(row))
+        return rows, at
+
+    def _sent_as(self, code: int) -> int:
+        """SQLite's type for one of dqlite's own. An unknown one stays as it is."""
+        self.has_converted = True
+        if code == ISO8601:
+            return TEXT
+        return INTEGER if code in (UNIXTIME, BOOLEAN) else code
 
 
 def _as_numbers(body: bytes, end: int) -> tuple[Any, Any]:

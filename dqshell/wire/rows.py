@@ -14,7 +14,7 @@ responses, and returns a `Rows`. row_values.py decodes the rows themselves.
 from collections.abc import Callable, Iterator
 
 from ..errors.classes import LocalProtocolError, RemoteProtocolError
-from .row_values import Headers, decode_rows
+from .row_values import RowReader
 from .values import Value, decode_text
 
 type Row = tuple[Value, ...]
@@ -39,7 +39,7 @@ def decode_columns(body: bytes, end: int) -> tuple[list[str], int]:
 
 def decode_row(body: bytes, at: int, end: int, count: int) -> tuple[Row, int]:
     """The row of `count` columns at offset `at`, and the offset after it. Raises RemoteProtocolError."""
-    (row,), at = decode_rows(body, at, at + 8, end, Headers(count))
+    (row,), at = RowReader(count).read(body, at, at + 8, end)
     return row, at
 
 
@@ -60,17 +60,16 @@ class RowDecoder:
         self.columns: list[str] = []
         self.decoded_bytes = 0  # the size of all responses so far
         self._prefix = b""  # everything before the rows of the first response
-        self._headers = Headers(0)
+        self._reader = RowReader(0)
         self._has_begun = False
 
     @property
     def is_converted(self) -> bool:
-        return self._headers.has_converted
+        return self._reader.has_converted
 
     def begin(self) -> None:
         """Another result set follows."""
-        if self.is_converted:  # a header that is known would not set this again
-            self._headers = Headers(len(self.columns))
+        self._reader.has_converted = False
         self._has_begun = False
 
     def decode(self, body: bytes) -> tuple[Page, bool]:
@@ -100,7 +99,7 @@ class RowDecoder:
                         "reads any whole table.",
                     )
                 return [], True
-            rows, _ = decode_rows(body, at, end, end, self._headers)
+            rows, _ = self._reader.read(body, at, end, end)
             return rows, done
         except RemoteProtocolError as error:
             raise RemoteProtocolError(f"malformed Rows: {error}") from None
@@ -114,7 +113,7 @@ class RowDecoder:
         if not has_begun:
             self.columns = columns
             self._prefix = body[:at]
-            self._headers = Headers(len(columns))
+            self._reader = RowReader(len(columns))
         elif len(columns) != len(self.columns):
             raise RemoteProtocolError(
                 f"{len(columns)} columns after {len(self.columns)} "

@@ -48,6 +48,7 @@ _NULL: Final = bytes(8)
 _PADDING: Final = [bytes(8 - excess) for excess in range(8)]  # a text's NUL and padding, by its length modulo 8
 _encode_float: Final = Struct("<d").pack
 _encode_integer: Final = Struct("<q").pack
+_decode_length: Final = Struct("<Q").unpack_from
 _decode_float = Struct("<d").unpack_from
 _decode_integer = Struct("<q").unpack_from
 
@@ -91,9 +92,10 @@ def encode_blob(value: bytes) -> bytes:
 def decode_blob(body: bytes, offset: int, end: int) -> tuple[bytes, int]:
     """The blob at `offset`, and the offset after its padding. Raises RemoteProtocolError if it is incomplete."""
     start = offset + 8
-    stop = start + int.from_bytes(body[offset:start], "little")
+    length: int = _decode_length(body, offset)[0] if start <= end else 0
+    stop = start + length
     behind = (stop + 7) & -8
-    if start > end or behind > end:
+    if behind > end:
         raise RemoteProtocolError("a blob is longer than its message")
     return body[start:stop], behind
 

@@ -258,8 +258,6 @@ def test_a_damaged_response_is_refused_or_read_as_the_naive_decoder_does(page: l
 @pytest.mark.skipif(sys.byteorder == "big", reason="the other tests run that code here")
 def test_a_big_endian_machine_reverses_the_bytes_of_numbers(monkeypatch: pytest.MonkeyPatch) -> None:
     """With its code, this little-endian machine reads numbers as if they were big-endian."""
-    body = naive.encode(["a", "b"], [], b"") + pack(">Qqd", 0x21, -7, 0.1)
-    headers = row_values.Headers(2)
-    headers.known[0x21] = [INTEGER, FLOAT]
+    body = naive.encode(["a", "b"], [], b"") + pack("<Q", INTEGER | FLOAT << 4) + pack(">qd", -7, 0.1)
     monkeypatch.setattr("sys.byteorder", "big")
-    assert row_values.decode_rows(body, 24, 48, 48, headers) == ([(-7, 0.1)], 48)
+    assert row_values.RowReader(2).read(body, 24, 48, 48) == ([(-7, 0.1)], 48)
