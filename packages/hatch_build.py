@@ -33,12 +33,12 @@ COMPILED = [
     "dqshell/tools/import_export/marked_texts.py",
 ]
 
-# The modules share one library, which has to lie within the package.
+# The modules share one library, which has to lie within the package. pip builds without our libraries and their types,
+# so no build looks at them.
 _SETUP = """
 import sys, setuptools, mypyc.build
-modules = mypyc.build.mypycify(
-    ["--follow-imports=silent", *sys.argv[1:]], opt_level="2", debug_level="0", group_name="dqshell.compiled"
-)
+options = ["--follow-imports=silent", "--no-site-packages", "--ignore-missing-imports"]
+modules = mypyc.build.mypycify([*options, *sys.argv[1:]], opt_level="2", debug_level="0", group_name="dqshell.compiled")
 setuptools.setup(name="dqshell", packages=[], ext_modules=modules, script_args=["build_ext", "--inplace"])
 """
 
