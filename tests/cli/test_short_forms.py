@@ -221,6 +221,12 @@ def test_a_file_that_was_taken_for_a_database_is_read_as_the_hint_says(run):
     assert run(f"{name} 'SELECT title FROM books'").stdout == "Emma\n"
 
 
+def test_a_path_beside_the_option_for_servers_gets_a_hint_that_ends(run, servers):
+    assert run("backup copy.db").code == 0
+    hint = run(f"-s {servers} ./copy.db 'SELECT title FROM books'", DQSHELL_CREATE="").stderr
+    assert "name it as ./copy.db without -s" in hint
+
+
 def test_the_option_of_psql_makes_one_transaction(run):
     assert run("-1 'DELETE FROM books; SELECT nope'").code == 1
     assert run("export books").stdout == "1,Emma\n"

@@ -208,7 +208,8 @@ class Creation:
                     "server's newer SQLite, set DQSHELL_CREATE=true to skip this check."
                 )
             elif os.path.isfile(self._database):
-                advice = f"To read the file of that name, name it as ./{self._database} instead."
+                path = self._database if "/" in self._database else f"./{self._database}"
+                advice = f"To read the file of that name, name it as {path} without -s or -C."
             raise ProgrammingError(f"there is no database {self._database!r}{reason}", advice=advice)
         self._check_name()
         self._announce()
