@@ -63,10 +63,11 @@ class ResumePoints(Protocol):
 class Failures:
     """The failures of the items that are run at `position`.
 
-    exit_code    that of the first failure
-    count        how many there were
-    interrupted  one of them was Ctrl-C
-    has_stopped  the last one has ended a script before its end
+    exit_code     that of the first failure
+    count         how many there were
+    interrupted   one of them was Ctrl-C
+    has_stopped   the last one has ended a script before its end
+    is_on_a_copy  the changes will be thrown away, so nothing stays, and the input is never resumed
 
     Whoever corrects a failed input is apt to run all of it again. So if earlier items have committed changes, the user
     is told that once (`has_told_what_stays`): with the error that stops the input, or else at its end.
@@ -77,6 +78,7 @@ class Failures:
         self.count = 0
         self.interrupted = False
         self.has_stopped = False
+        self.is_on_a_copy = False
         self.has_told_what_stays = False
         self._executor = executor
         self._console = console
@@ -115,6 +117,8 @@ class Failures:
           after that command.
         - The input stops at an error that may pass, such as a missing leader. `_resume_advice` finds the number.
         """
+        if self.is_on_a_copy:
+            return place, ""
         position = self._position
         is_resumable = error.exit_code in _RESUMABLE or isinstance(error, LoadStopped)
         if goes_on:
@@ -143,7 +147,7 @@ class Failures:
 
     def report(self, error: Error, place: InputPlace | None = None, goes_on: bool = False) -> bool:
         """Report an error as it is. Returns `goes_on`."""
-        if committed := self._position.committed:
+        if (committed := self._position.committed) and not self.is_on_a_copy:
             tells = not (self.has_told_what_stays or (goes_on and self._position.in_script))
             place = (place or NOWHERE)._replace(committed=committed, tells_what_stays=tells)
             self.has_told_what_stays |= tells
@@ -157,7 +161,7 @@ class Failures:
 
     def tell_what_stays(self) -> None:
         """At the end of a script that has failed, and has committed changes: say so, unless an error has."""
-        if not self.has_told_what_stays:
+        if not (self.has_told_what_stays or self.is_on_a_copy):
             self._console.caveat(f"the changes of the statements that have succeeded {WHAT_STAYS}")
 
     def forgive(self) -> None:

@@ -90,6 +90,7 @@ class ForeignKeys:
         self._former_names: dict[str, str] = {}  # of the tables that the session has renamed, except its own copies
         self.should_be_off = False  # the open transaction has ignored PRAGMA foreign_keys=OFF
         self._dropped: list[DroppedTable] = []  # by the open transaction, if that has cost rows of other tables
+        self.is_on_a_copy = False  # this is a rehearsal, of which nothing stays
         self.is_deferring = False  # PRAGMA defer_foreign_keys=ON was set outside a transaction; see `_defer_again`
         self.announced: Sequence[str] = ()  # the user has just agreed that the next statement reaches these tables
 
@@ -281,7 +282,9 @@ class ForeignKeys:
         advice = f"{keep}, to keep the {rows}. {self._other_ways(dropped, rows)}"
         if self.should_be_off:
             advice += " In that case, leave the PRAGMA out."
-        if not in_transaction:
+        if self.is_on_a_copy:
+            advice += " Make that change in the script, and rehearse all of it again."
+        elif not in_transaction:
             advice += (
                 " No transaction is open, so the earlier statements stay applied. Do not repeat them: run only "
                 "the added statement, the DROP and what follows, in one session."

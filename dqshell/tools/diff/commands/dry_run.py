@@ -138,7 +138,7 @@ class _Rehearsal(Interpreter):
         super().__init__(*arguments, **options)
         self.is_on_files = live is None
         opened.enter_context(self.console.agreeing(is_agreed=True))  # no answer could do harm
-        self.failures.has_told_what_stays = True  # nothing stays
+        self.failures.is_on_a_copy = self.session.foreign_keys.is_on_a_copy = True
         self._call = call
         self._files = files
         self._opened = opened

@@ -53,7 +53,7 @@ def rehearse_and_run(dqshell, database, script, *options):
     assert counts_in(rehearsed) == true_counts(Path("before.db"), Path("after.db")), rehearsed
     assert rehearsed.stdout.startswith(real.stdout)
     assert rehearsed.stderr.splitlines()[-1].startswith("Nothing was changed.")
-    assert "stay applied" not in rehearsed.stderr
+    assert not re.search("stay applied|Do not repeat|--resume-from", rehearsed.stderr)
     return rehearsed
 
 
@@ -70,6 +70,7 @@ def rehearse_and_run(dqshell, database, script, *options):
         ("BEGIN; DELETE FROM users", (), 1),
         (f"BEGIN; {MANY} COMMIT;", (), 0),
         (f"BEGIN; {MANY} INSERT INTO users (id) VALUES (1); {MANY} COMMIT;", (), 1),
+        (REBUILD, (), 7),
         (f"BEGIN; PRAGMA foreign_keys=OFF; {REBUILD} COMMIT;", (), 7),
         (f"PRAGMA foreign_keys=OFF; BEGIN; {REBUILD} COMMIT;", (), 0),
         ("""DELETE FROM users WHERE "nmae" <> 'x'""", (), 1),
@@ -111,6 +112,13 @@ def test_a_random_script_ends_as_on_the_cluster(servers, database, seed):
     statements = [random_schemas.statement(chance, [*random_schemas.TABLES, "v"]) for _ in range(15)]
     options = chance.choice((["--keep-going"], ["--keep-going"], ["--transaction"]))
     rehearse_and_run(dqshell, database, ";\n".join(statements) + ";", *options)
+
+
+def test_the_hint_of_a_refused_rebuild_is_to_correct_the_whole_script(shop, database):
+    assert "rehearse all of it again" in " ".join(shop(database, "--dry-run", REBUILD).stderr.split())
+    corrected = REBUILD.replace("DROP", "PRAGMA foreign_keys=OFF; DROP")
+    assert rehearse_and_run(shop, database, corrected).code == 0
+    assert shop(database, "SELECT count(*) FROM users JOIN cards ON user = id").stdout == "3\n"
 
 
 def test_new_violations_of_foreign_keys_are_named_and_old_ones_are_not(shop, database):
