@@ -74,6 +74,20 @@ def test_writes_go_on_while_the_only_named_server_is_down(
     assert done.code == 3, "nothing was remembered for this user"
 
 
+@pytest.mark.slow
+@pytest.mark.timing
+def test_a_wait_that_ends_with_the_first_search_keeps_its_answers(
+    fresh_cluster: ClusterFactory, tmp_path: Path
+) -> None:
+    cluster = fresh_cluster(3)
+    assert within("-s", cluster.addresses[1], "nodes", XDG_STATE_HOME=str(tmp_path)).code == 0
+    cluster.kill(1)
+    cluster.kill(3)
+    for named in cluster.addresses[:2]:  # a dead one, and the survivor
+        done = within("-s", named, "--wait", "1", "db", "SELECT 1", XDG_STATE_HOME=str(tmp_path))
+        assert (done.code, "2 of 3" in done.stderr, "kill -9" in done.stderr) == (3, True, False), done
+
+
 @pytest.mark.parametrize("are_new", [True, False])
 def test_members_of_another_cluster_are_not_used(
     are_new: bool, cluster: Sandbox, database: str, tmp_path: Path

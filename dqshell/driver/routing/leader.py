@@ -280,13 +280,17 @@ def find_leader(
         searches.append(Search(addresses, network, cluster=among, progress=progress, questions=questions))
         return searches[-1]
 
+    def is_over() -> bool:
+        """Whether another search would end before any node has answered it."""
+        return clock.monotonic() - begun >= patience(wait, network.timeout)
+
     try:
         connection = None
         try:
             if remembered := remembered_cluster(network, cluster):
-                connection = _with_remembered(search, cluster, remembered, wait - spent, listener)
+                connection = _with_remembered(search, cluster, remembered, wait - spent, listener, is_over)
         except NoLeader:
-            if not patient:
+            if not patient or is_over():
                 raise
         return connection or search(cluster).run(wait, patient, clock.monotonic() - begun), searches[-1]
     finally:
@@ -311,11 +315,13 @@ def _with_remembered(
     remembered: KnownCluster,
     wait: float,
     listener: Listener,
+    is_over: Callable[[], bool],
 ) -> Connection | None:
     """Look for the leader through the named servers, and through the `remembered` members if none of them answers.
 
     Returns None if an ordinary search must follow, because a named server answers, or may still answer. Raises NoLeader
-    if all named servers have failed, or if remembered members answer, but have no leader.
+    if all named servers have failed, or if remembered members answer, but have no leader. It also raises that if a
+    named server answers, but the time `is_over`.
     """
     servers = cluster.servers
     named = search(cluster)
@@ -324,6 +330,8 @@ def _with_remembered(
     try:
         return named.run(brief, at_most=_SILENCE_SECONDS)
     except NoLeader as error:
+        if named.answering and is_over():
+            raise
         if named.answering:
             return None  # they are there, and the cluster only lacks a leader
         failure = error
