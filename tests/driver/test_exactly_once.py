@@ -3,6 +3,7 @@
 import stat
 import threading
 from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from pathlib import Path
 from typing import Any
@@ -11,7 +12,7 @@ import pytest
 
 from dqshell.cluster.planning.known_databases import has_database
 from dqshell.cluster.status.cluster_probe import probe_nodes
-from dqshell.driver import Limits, Network, Result, Session
+from dqshell.driver import Limits, Network, Result, Session, connect
 from dqshell.driver.node.connection import Connection
 from dqshell.driver.routing.link import Link
 from dqshell.driver.sessions.exactly_once.in_doubt import Doubts, settle_later
@@ -87,6 +88,23 @@ def begun(
     for statement in ["CREATE TABLE t (n INTEGER)", *before]:
         session.run(statement)
     return session
+
+
+@pytest.mark.slow
+@pytest.mark.timing
+def test_executemany_has_no_count_if_one_answer_was_lost(nodes: Sandbox, database: str) -> None:
+    options = {"autocommit": True, "exactly_once": True, "create": True}
+    with closing(connect(",".join(nodes.addresses), database, **options)) as connection, ThreadPoolExecutor() as pool:
+        connection.executescript("CREATE TABLE t (n INTEGER); INSERT INTO t VALUES (0)")
+        leader = leader_of(nodes)
+        followers = [node.number for node in nodes.nodes if node.number != leader]
+        for number in followers:
+            nodes.pause(number)
+        running = pool.submit(connection.executemany, "UPDATE t SET n = n + ?", [(1,), (10,)])
+        wait_until(lambda: connection.session.node is None, "the leader has not stepped down")
+        survive(nodes, leader, followers)
+        assert running.result().rowcount == -1
+        assert connection.execute("SELECT n FROM t").fetchall() == [(11,)]
 
 
 @pytest.mark.timing

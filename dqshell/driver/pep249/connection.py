@@ -385,9 +385,9 @@ class Cursor:
         try:
             connection.run_many(work, rows)
         except BaseException:
-            self.rowcount = work.changed if is_alone else 0
+            self.rowcount = work.rowcount if is_alone else 0
             raise
-        self.rowcount = work.changed
+        self.rowcount = work.rowcount
         self._note_write()
         return self
 

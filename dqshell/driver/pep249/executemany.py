@@ -62,6 +62,7 @@ class ManyRows:
         self._receive = receive
         self._is_part = False  # whether the rows are part of a transaction that was begun before
         self._changed_singly = 0  # rows of the table that single statements changed
+        self._has_lost_a_count = False  # with an answer, which `exactly_once` has shown to be that of a success
         self._bulk: Bulk | None = None
         names = parameter_names(statement.sql)
         self._width = len(names)  # values in a row
@@ -73,6 +74,11 @@ class ManyRows:
     @property
     def changed(self) -> int:
         return self._changed_singly + (self._bulk.applied if self._bulk else 0)
+
+    @property
+    def rowcount(self) -> int:
+        """The same as `changed`, or -1 if that is too low."""
+        return -1 if self._has_lost_a_count else self.changed
 
     def run(self, rows: Iterable[Any]) -> None:
         """Run the statement for all rows. Raises Error, and whatever the iterator raises."""
@@ -160,7 +166,9 @@ class ManyRows:
     def _run_statement(self, values: list[Value] | EachRow) -> None:
         self._check_transaction()
         self._receive()
-        self._changed_singly += self._session.run(self.statement, values, is_repeated=True).rows_affected or 0
+        changed = self._session.run(self.statement, values, is_repeated=True).rows_affected
+        self._changed_singly += changed or 0
+        self._has_lost_a_count |= changed is None
 
     def _check_transaction(self) -> None:
         """Raise if the caller's transaction has ended, so that the remaining rows are not applied outside of it.
