@@ -59,7 +59,8 @@ class TableSide:
         if item.is_virtual:  # the module keeps its rowids
             self.key = {self.rowid: "BINARY"} if self.rowid else {}
         elif item.name == "sqlite_sequence":
-            self.key = {"name": "BINARY"}
+            has_twins = f"SELECT 1 FROM {self.sql} GROUP BY name HAVING count(*) > 1"  # as after loading a dump
+            self.key = {} if connection.execute(has_twins).fetchall() else {"name": "BINARY"}
         elif table.has_key_index and not table.is_without_rowid:
             has_null = " OR ".join(f"{name} IS NULL" for name in self.key)
             if connection.execute(f"SELECT 1 FROM {self.sql} WHERE {has_null} LIMIT 1").fetchall():

@@ -61,6 +61,11 @@ def test_each_difference_has_one_line(change, lines):
     assert (done.code, done.stdout.splitlines()) == (6, lines), done
 
 
+def test_a_second_counter_of_a_table_is_an_added_row():
+    before = "CREATE TABLE t (id INTEGER PRIMARY KEY AUTOINCREMENT); INSERT INTO t VALUES (2)"
+    assert after("INSERT INTO sqlite_sequence VALUES ('t', 2)", before=before).stdout == "sqlite_sequence: 1 added\n"
+
+
 @pytest.mark.parametrize(
     "change",
     [
