@@ -220,7 +220,7 @@ class Survey:
         if rows.padded:
             self._form.has_short_rows = True
             have = plural(rows.padded, "has", "have")
-            self._console.notice(f"{counted(rows.padded, 'row')} {have} too few fields, so the last columns get NULL")
+            self._console.caveat(f"{counted(rows.padded, 'row')} {have} too few fields, so the last columns get NULL")
 
     def _skips_separators(self, signs: Signs) -> bool:
         """Whether a line such as `,,` is blank. In an export, in a pipe, and with --null, it is a row of NULLs."""

@@ -25,7 +25,7 @@ TEXTS = "(a TEXT, b TEXT)"
 def test_short_rows_get_nulls_in_a_new_table(table, separator, file):
     rows = [["4.10", "Warty", 2.5], ["5", "Hoary"], ["6.06", "Dapper", 3, "2011-06-01"], [None, "Sid"], ["7"]]
     t = table()
-    done = t.run(as_csv([["version", "name", "years", "end"], *rows], separator), file=file)
+    done = t.run(as_csv([["version", "name", "years", "end"], *rows], separator), "-q", file=file)
     assert (done.code, done.stderr) == (0, Facts("4 rows have too few fields", "NULL"))
     assert list(t.columns.values()) == ["TEXT", "TEXT", "NUMERIC", "TEXT"]
     assert t == [[*row, None, None, None][:4] for row in rows]
