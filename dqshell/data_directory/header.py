@@ -19,6 +19,7 @@ FREE_LIST_OFFSET = 32  # 4 bytes: the first page of the list
 SCHEMA_VERSION_OFFSET = 40  # 4 bytes
 AUTO_VACUUM_OFFSET = 52  # 4 bytes; 0 unless the database shrinks by itself
 ENCODING_OFFSET = 59  # 1 byte
+VERSIONS_OFFSET = 92  # 8 bytes: a copy of the change counter, and the version of the SQLite that wrote last
 
 
 def page_size(first_page: bytes) -> int:

@@ -12,7 +12,7 @@ and go-dqlite counts it when it hands out the votes. Hence these rules:
 - A removal counts only when it is committed. A node's list shows it earlier, but the next leader may undo it.
 - The spare of another call is waited for. If it stays, it counts as a leftover, and is removed.
 - The library never calls the roll, because nobody would see a leftover. Nor does a command that only looks, unless its
-  request for a copy could otherwise crash a follower.
+  request for a copy could otherwise crash a follower, or it deletes backups in favour of a follower's copy.
 
 The roll call misses a link that has begun to lose a follower's answers while that follower was up to date. It also
 misses lost answers if heartbeats come more than ten times a second. Only elections find those (see

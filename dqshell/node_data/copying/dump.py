@@ -61,8 +61,8 @@ _SQLITE_BUSY = 5
 _NO_DATABASE_CODE = 1002  # dqlite's code
 _NEEDS_MEMORY = "To send a copy, a node needs free memory of the size of the database."
 _OTHER_WAYS = (
-    "To copy the node's data from its files, which cannot crash it, run `backup --directory DIR` on its machine. To "
-    "accept the risk of a crash, use `dump --unsafe`."
+    "To copy the node's data from its files, which cannot crash it, run `backup --directory DIR` on its machine. "
+    "That copy lacks the changes that the node has not received. To accept the risk of a crash, use `dump --unsafe`."
 )
 
 
@@ -358,10 +358,11 @@ class _Copy:
             if address := leader_for(follower):
                 with self._network.connect(address) as leader:
                     spares = [member.address for member in leader.cluster() if member.role not in (VOTER, STANDBY)]
-                    if follower.address not in spares:  # a spare gets no entries, so its data may be of any age
+                    if follower.address not in spares:
                         leader.open(self._database)
                         self._check_with(leader)
                         return
+                reason = "this node is a spare, which gets no changes, so its data may be of any age"
         except ProgrammingError, Interrupted, Abandoned:
             raise
         except DatabaseError as error:

@@ -122,8 +122,8 @@ def archive(
     If a node deletes entries before they were archived, the archive has a gap, and cannot restore the times within that
     gap. The exit code is 1 on every run, until you accept the gap with --accept-gaps.
 
-    A spare receives no data, so archive a voter or a stand-by. The exit code is 1 if the node is a spare and has
-    nothing new.
+    A spare receives no data, so archive a voter or a stand-by. The exit code is 1 if the node has nothing new, and
+    its application's list of members, such as cluster.yaml, calls it a spare. Without such a list, dqshell cannot tell.
 
     The archive also keeps the files by which the application identifies this member, such as certificates. To rebuild
     the member on a new machine, you also need its private keys. Add them to the archive with --with-keys, or save them

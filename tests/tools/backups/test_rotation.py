@@ -6,10 +6,12 @@ import os
 import shutil
 import sqlite3
 from contextlib import ExitStack, closing
+from functools import partial
 from pathlib import Path
 
 import pytest
 
+from dqshell.cluster.readiness import roll_call
 from dqshell.node_data.copying.backup import read_manifest
 from dqshell.node_data.sqlite_files.unfinished_restore import is_incomplete
 from dqshell.system.atomic_file import AtomicFile
@@ -53,6 +55,29 @@ class Folder:
         manifest |= {"name": name, "time": f"{day}T03:17:00Z", **fields}
         manifest_of(self.path / name).write_text(json.dumps({k: v for k, v in manifest.items() if v is not None}))
         return made.rename(self.path / name)
+
+    def write(self, *nodes):
+        """Add a row, and wait until these nodes have it in their directories."""
+        assert self.run(self.database, "INSERT INTO t VALUES ('Eden')").code == 0
+        count = "SELECT count(*) FROM t"
+        rows = self.run(self.database, count).stdout
+        for node in nodes:
+            read = partial(within, "--directory", str(node.home), self.database, count)
+            wait_until(lambda read=read: read().stdout == rows, "the node lacks the row")
+
+    def replaces_all(self, *options):
+        new = self.new("--keep", "1", *options)
+        assert self.files() == pairs(new)
+
+    def replaces_none(self, *options):
+        before = self.files()
+        done = self.back_up("--keep", "1", *options)
+        assert done.code == 7 or (done.code, done.stderr) == (1, Facts("no old backup"))  # 7: it could crash the node
+        assert self.files() >= before
+
+    def empty(self):
+        for file in self.files():
+            file.unlink()
 
     def files(self):
         return set(self.path.iterdir())
@@ -128,6 +153,7 @@ def test_two_clusters_and_two_databases_share_a_folder(folder, fresh_cluster, cl
     for _ in range(2):
         newest = [each.new("--keep", "1") for each in (folder, *others)]
         assert folder.files() == pairs(*newest)
+    assert folder.back_up("--keep", "1").stderr == Facts(newest[1].name, "another cluster")
 
 
 def test_a_damaged_old_backup_neither_counts_nor_goes(folder):
@@ -230,7 +256,7 @@ def test_runs_at_the_same_time_leave_the_newest(folder):
 def test_a_cluster_is_known_by_its_members(folder, history, staying):
     *old, new = (folder.dated(f"2020-01-0{day}", cluster=members) for day, members in enumerate(history, 1))
     found = rotation.survey(str(new), read_manifest(str(new)), 1, str)
-    assert (found.unconfirmed, found.expired) == (list(map(str, old[:staying])), list(map(str, old[staying:])))
+    assert (found.foreign, found.expired) == (list(map(str, old[:staying])), list(map(str, old[staying:])))
 
 
 def test_a_lone_first_node_must_be_seen_from_the_same_machine(fresh_cluster, tmp_path):
@@ -246,19 +272,15 @@ def test_the_cluster_stays_the_same_in_its_ordinary_life(fresh_cluster, tmp_path
     folder = Folder(tmp_path / "backups", cluster, "shop")
     first, second, third = cluster.addresses
 
-    def only_one_stays(*options):
-        new = folder.new("--keep", "1", *options)
-        assert folder.files() == pairs(new)
-
-    only_one_stays()
+    folder.replaces_all()
     folder.servers = f"{third},{second}"
     assert folder.run("transfer", second, "--database", "shop", "--yes").code == 0
-    only_one_stays()
+    folder.replaces_all()
     wait_until(lambda: folder.back_up("--node", third).code == 0, "the follower has no data")
-    only_one_stays("--node", third)
-    only_one_stays("--directory", str(cluster.nodes[1].home))
+    folder.replaces_all("--node", third)
+    folder.replaces_all("--directory", str(cluster.nodes[1].home))
     assert folder.run("remove", first, "--yes", "--force").code == 0
-    only_one_stays()
+    folder.replaces_all()
 
 
 def test_a_follower_without_a_leader_deletes_nothing(fresh_cluster, tmp_path):
@@ -266,7 +288,7 @@ def test_a_follower_without_a_leader_deletes_nothing(fresh_cluster, tmp_path):
     folder = Folder(tmp_path / "backups", cluster, "shop")
     last = cluster.addresses[2]
     wait_until(lambda: folder.back_up("--node", last).code == 0, "the follower has no data")
-    old = folder.new()
+    folder.new()
     cluster.kill(1)
     cluster.kill(2)
 
@@ -275,18 +297,79 @@ def test_a_follower_without_a_leader_deletes_nothing(fresh_cluster, tmp_path):
             return not connection.leader().address
 
     wait_until(has_no_leader, "the follower still names a leader")
-    done = folder.back_up("--keep", "1", "--node", last)
-    assert done.code == 7 or (done.code, done.stderr) == (1, Facts("no old backup"))  # 7: the copy could crash it
-    assert old.exists()
+    folder.replaces_none("--node", last)
 
 
-def test_backups_from_the_directory_of_a_stopped_node(fresh_cluster, tmp_path):
+@pytest.mark.parametrize("leaving", [("assign", "spare"), ("remove", "--force")])
+def test_a_node_that_gets_no_changes_replaces_no_newer_backup(fresh_cluster, tmp_path, leaving):
+    cluster = fresh_cluster(latency_ms=STEADY_LATENCY_MS)
+    folder = Folder(tmp_path / "backups", cluster, "shop")
+    folder.servers = cluster.addresses[0]
+    _, voter, left = cluster.nodes
+    assert folder.run("assign", left.address, "standby", "--yes", "--force").code == 0
+    folder.write(left)
+    folder.replaces_all("--node", left.address)
+    folder.replaces_all("--directory", str(left.home))
+    assert folder.run(leaving[0], left.address, leaving[1], "--yes").code == 0
+    folder.write(voter)
+
+    for source in (), ("--directory", str(voter.home)):
+        good = folder.new("--keep", "2", *source)
+        if "spare" in leaving:  # --node takes only members
+            folder.replaces_none("--node", left.address)
+        folder.replaces_none("--directory", str(left.home))
+        folder.new("--directory", str(left.home))
+        folder.new("--keep", "2", *source)
+        assert good.exists(), "a stale backup does not count among those that are kept"
+        folder.empty()
+
+
+def test_a_follower_that_misses_the_roll_call_deletes_nothing(folder, cluster, monkeypatch):
+    folder.new()
+    with cluster.network.connect(cluster.addresses[0]) as connection:
+        follower = next(address for address in cluster.addresses if address != connection.leader().address)
+    wait_until(lambda: folder.back_up("--node", follower).code == 0, "the follower has no data")
+    monkeypatch.setattr(roll_call, "call_roll", lambda *_: roll_call.RollCall([], {follower: "lags"}))
+    folder.replaces_none("--node", follower)
+    old = folder.new()
+    folder.new("--keep", "1", "--node", follower, "--readonly")  # which allows no roll call
+    assert not old.exists()
+
+
+def test_the_directory_of_a_healthy_node_replaces_any_backup(fresh_cluster, tmp_path):
     cluster = fresh_cluster(1)
     folder = Folder(tmp_path / "backups", cluster, "shop")
-    live = folder.new()
+    directory = "--directory", str(cluster.nodes[0].home)
+    for earlier in (), directory:
+        folder.new(*earlier, "--compress", "gz")
+        folder.replaces_all(*directory)  # nothing was written since
+        folder.new(*earlier)
+        folder.write()
+        folder.replaces_all(*directory)
+    assert within("backup", "shop", str(folder.path), "--keep", "1", *directory).code == 0  # without servers
+    assert len(folder.files()) == 2
+
+
+def test_old_files_replace_only_backups_that_are_no_newer(fresh_cluster, tmp_path):
+    cluster = fresh_cluster(1)
+    folder = Folder(tmp_path / "backups", cluster, "shop")
+    home, archive = str(cluster.nodes[0].home), str(tmp_path / "archive")
+    assert within("archive", home, archive).code == 0
+    folder.replaces_all("--directory", archive)
+    copy = shutil.copytree(home, tmp_path / "data")
+    folder.write()
+    for source in ("--directory", home), ():
+        folder.new("--keep", "1", *source)
+        for file in copy.iterdir():
+            file.touch()
+        folder.replaces_none("--directory", str(copy))
+        folder.replaces_none("--directory", archive)
+
+    folder.empty()
+    folder.new()
+    folder.write()
+    folder.new()
     cluster.stop(1)
-    home = Path(shutil.copytree(cluster.nodes[0].home, tmp_path / "data"))
-    past = folder.new("--directory", str(home), "--at", "2999-01-01")
-    folder.new("--directory", str(home))
-    new = folder.new("--directory", str(home), "--keep", "1")
-    assert folder.files() == pairs(live, past, new)
+    past = folder.new("--directory", home, "--at", "2999-01-01")
+    new = folder.new("--directory", home, "--keep", "1")  # it has what the leader had last
+    assert folder.files() == pairs(past, new)

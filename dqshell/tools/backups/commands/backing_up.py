@@ -17,6 +17,7 @@ from contextlib import ExitStack, suppress
 from functools import partial
 from typing import BinaryIO, NamedTuple, TextIO
 
+from ....cluster.readiness import roll_call
 from ....cluster.status.lookup import find_node
 from ....cluster.status.target import Target
 from ....commands.data.arguments import only_one
@@ -25,9 +26,9 @@ from ....commands.framework.call import Call
 from ....commands.framework.juju_models import application_with_models
 from ....commands.framework.result import CommandResult
 from ....data_directory.source import PIECE_BYTES
-from ....driver import Connection
+from ....driver import STANDBY, VOTER, Connection
 from ....driver.routing.cluster_identity import Identified
-from ....errors import Error, InterfaceError
+from ....errors import Abandoned, Error, InterfaceError, Interrupted
 from ....errors.facts import ExitCode
 from ....node_data.copying.backup import (
     Examine,
@@ -58,6 +59,7 @@ from ....wording import counted, readable_size
 from .. import rotation
 from ..obstacles import ONLY_A_PART, Findings, advice_after_backup
 from ..sqlite_file import SqliteFile
+lazy from ....data_directory.directory_content import DataDirectory
 lazy from ....node_data.inspection.inspect import has_several_voters
 lazy from ....node_data.inspection.losses import unused_files
 lazy from ....node_data.places.data_places import find_data
@@ -66,6 +68,8 @@ lazy from ....node_data.replay.opened import write_moment
 lazy from ....node_data.replay.timed_log import open_newest
 lazy from ...history.selection import during, entry_of
 
+_USE_THE_LEADER = "To make the backup from the leader, leave out --node and --directory."
+
 
 class _Backup(NamedTuple):
     """A backup that was made, and what is to be said after its result."""
@@ -73,7 +77,19 @@ class _Backup(NamedTuple):
     manifest: Manifest
     caveats: Sequence[str] = ()
     members: Sequence[Identified] = ()  # of its cluster, if they are known; none with --at
-    is_left_behind: bool = False  # its node gets no changes
+    is_left_behind: bool = False  # its node gets no changes, or has not caught up
+    entry: int = 0  # the last one in the log, if it was made from a directory
+    received: float = 0.0  # when the node got that entry, in seconds since 1970; 0 if that is unknown
+
+
+class _Content(Findings):
+    """For a backup into a folder, the findings also have the `checksum` of its pages."""
+
+    checksum = ""
+
+    def examine_with_checksum(self, path: str) -> None:
+        self.examine(path)
+        self.checksum = rotation.content_of(path)
 
 
 def make(
@@ -94,23 +110,24 @@ def make(
     `is_named`: the database was an argument, and does not come from the settings.
     """
     console = call.console
-    content = Findings()  # from the copy before that is compressed
+    content = _Content()  # from the copy before that is compressed
     is_folder = path != "-" and os.path.isdir(path)
     failures: list[Error] = []
     remove_abandoned_folders()  # those of killed runs; `backup` may be the only command that runs regularly
+    examine = content.examine_with_checksum if is_folder else content.examine
 
     def copy_to(path: str) -> _Backup:
         if directory is None:
-            return from_cluster(call, database, path, node, content.examine, is_named, with_members=is_folder)
+            return from_cluster(call, database, path, node, examine, is_named, is_folder, will_delete=bool(keep))
         if at is None:
-            return _extract(console, directory, database, path, content.examine)
-        return _extract_past(console, directory, database, path, at, content.examine)
+            return _extract(console, directory, database, path, examine)
+        return _extract_past(console, directory, database, path, at, examine)
 
     if path in ("-", "/dev/stdout"):
         copy = _to_stdout(call, copy_to, content)
     elif is_folder:
         path, copy = _copy_into(path, database, compress, copy_to)
-        failures = _settle_in_folder(call, path, copy, _why_unfit(copy, content), keep)
+        failures = _settle_in_folder(call, path, copy, content, keep)
         _warn_unless_restorable(console, content, path)
     else:
         copy = copy_to(path)
@@ -143,33 +160,50 @@ def _copy_into(
     raise AssertionError("the names never end")
 
 
-def _why_unfit(copy: _Backup, content: Findings) -> str:
-    """Why a new backup must never take the place of an older one; "" if it may."""
+def _why_unfit(path: str, copy: _Backup, content: Findings, described: Manifest) -> Error | None:
+    """Why a new backup must never take the place of an older one; None if it may. Raises Error."""
     if copy.manifest.lacks:
-        return "is incomplete"
+        return Error("the new backup is incomplete")
     if content.obstacle and content.obstacle.is_certain:
-        return "cannot be restored"
+        return Error("the new backup cannot be restored")
     if not content.tables:
-        return "has no tables"
+        return Error("the new backup has no tables")
     if copy.is_left_behind:
-        return "is from a node that gets no changes"
-    return "" if copy.members else "is from an unknown cluster"
+        return Error("the new backup is from a node that gets no changes, or may lag behind", advice=_USE_THE_LEADER)
+    if not copy.members:
+        return Error("the new backup is from an unknown cluster")
+    if copy.entry and (newer := rotation.perhaps_newer(path, described, copy.received)):
+        return Error(
+            f"the new backup may have older data than {_first_of(newer)}",
+            advice=f"A spare, a removed node and a stopped one get no changes. {_USE_THE_LEADER} If you are sure that "
+            "this directory is up to date, move the earlier backups to another folder.",
+        )
+    return None
 
 
-def _settle_in_folder(call: Call, path: str, copy: _Backup, unfit: str, keep: int | None) -> list[Error]:
-    """Enrol a new backup unless it is `unfit`, delete the old ones, and show the result. Returns what has failed."""
+def _settle_in_folder(call: Call, path: str, copy: _Backup, content: _Content, keep: int | None) -> list[Error]:
+    """Enrol a new backup unless it is unfit, delete the old ones, and show the result. Returns what has failed."""
     console, manifest = call.console, copy.manifest
+    described = rotation.describe(path, manifest, copy.members, content.checksum, copy.entry)
+    try:
+        unfit = _why_unfit(path, copy, content, described)
+    except Error as error:  # the folder cannot be listed
+        unfit = error
     if keep is None:
-        call.show(_result(console, path, path, manifest if unfit else rotation.enrol(path, manifest, copy.members)))
+        if not unfit:
+            rotation.enrol(path, described)
+            manifest = described
+        call.show(_result(console, path, path, manifest))
         return []
     deleted: list[str] = []
     failures = []
     try:
         if unfit:
-            raise Error(f"the new backup {unfit}")
+            raise unfit
         with unpacked(path, console.progress) as plain:
             verify(path, console.progress, plain=plain)
-        manifest = rotation.enrol(path, manifest, copy.members)
+        rotation.enrol(path, described)
+        manifest = described
         others = rotation.survey(path, manifest, keep, console.progress)
         _tell_what_stays(console, others)
         for old in others.expired:
@@ -187,19 +221,25 @@ def _settle_in_folder(call: Call, path: str, copy: _Backup, unfit: str, keep: in
     return failures
 
 
+def _first_of(paths: Sequence[str]) -> str:
+    return paths[0] if len(paths) == 1 else f"{paths[0]} and {counted(len(paths) - 1, 'other backup')}"
+
+
 def _tell_what_stays(console: Console, others: rotation.OtherBackups) -> None:
     """Name the backups that --keep neither counts nor deletes."""
-
-    def leaves(paths: Sequence[str]) -> str:
-        named = paths[0] if len(paths) == 1 else f"{paths[0]} and {counted(len(paths) - 1, 'other backup')}"
-        return f"--keep leaves {named} alone"
-
-    if others.unconfirmed:
-        # With -q, only a cluster's first backup tells, so that cron sends one mail, and not one every night.
-        tell = console.notice if others.kept or others.expired else console.caveat
-        tell(f"{leaves(others.unconfirmed)}, because no manifest confirms a sound backup of this cluster")
-    if others.later:
-        console.notice(f"{leaves(others.later)}, because the new backup may have older data")
+    # With -q, only a cluster's first backup tells, so that cron sends one mail, and not one every night.
+    tell_once = console.notice if others.kept or others.expired else console.caveat
+    for tell, paths, reason in (
+        (tell_once, others.unconfirmed, "no manifest confirms a sound backup of this cluster"),
+        (
+            tell_once,
+            others.foreign,
+            f"{'it belongs' if len(others.foreign) == 1 else 'they belong'} to another cluster",
+        ),
+        (console.notice, others.later, "the new backup may have older data"),
+    ):
+        if paths:
+            tell(f"--keep leaves {_first_of(paths)} alone, because {reason}")
     for flaw in others.flawed:
         console.warning(f"--keep neither counts nor deletes an old backup: {flaw.message}")
 
@@ -352,19 +392,20 @@ def from_cluster(
     is_named: bool = True,
     with_members: bool = False,
     notice: Notice | None = None,
+    will_delete: bool = False,
 ) -> _Backup:
     """Make a backup from a node of the running cluster; without `node`, from its leader.
 
     `examine` is called with the path of the plain copy. `is_named` says that the database was an argument.
-    `with_members`: also ask the node for its members, and whether it has a leader. `notice` replaces the console for
-    what the check of the copy has left out.
+    `with_members`: also ask the node for its members, and find out whether it gets changes. `notice` replaces the
+    console for what the check of the copy has left out. `will_delete`: older backups depend on that, so call the roll.
     """
     console, target = call.console, call.target
     options = CopyOptions(console, call.readonly, call.known_databases(is_asked_for=is_named), cluster=target)
 
     def copy(connection: Connection, role: str, leader_of: Target | None = None) -> _Backup:
         members = connection.cluster() if with_members else []
-        is_left_behind = with_members and leader_of is None and not leader_for(connection)
+        is_left_behind = with_members and leader_of is None and not _keeps_up(call, connection, will_delete)
         manifest = back_up(
             connection,
             database,
@@ -387,20 +428,55 @@ def from_cluster(
     return from_leader(console, target, partial(copy, role="leader", leader_of=target))
 
 
+def _keeps_up(call: Call, node: Connection, will_delete: bool) -> bool:
+    """Whether the leader sends this node its changes. Only a roll call also shows that they have arrived.
+
+    The node's own list of members does not tell, because it never gets the entry that demotes or removes it.
+    """
+    target = call.target
+    try:
+        if not (address := leader_for(node)):
+            return False
+        with target.network.connect(address) as leader:
+            members = leader.cluster()
+        if not any(member.address == node.address and member.role in (VOTER, STANDBY) for member in members):
+            return False
+        if address == node.address or not will_delete or call.readonly or not roll_call.is_possible(members):
+            return True
+        target.awaited.add(node.address)
+        return bool(roll_call.call_roll([node.address], 1, target, call.console, target.patience).present)
+    except Interrupted, Abandoned:
+        raise
+    except Error as error:  # the backup is still worth making
+        call.console.notice(f"dqshell cannot tell whether {node.address} has caught up: {error.message}")
+        return False
+
+
 def _extract(console: Console, directory: str, database: str, path: str, examine: Examine) -> _Backup:
     """Make a backup from a node's data directory."""
     with find_data([directory]) as places:
         place = only_one(places, directory)
         manifest, inspection = extract(place, database, path, console.progress, console.notice, examine)
         caveats = caveats_if_left_behind(place, inspection.members)
+        received = _time_of_last_entry(inspection) if manifest.role == "running" else 0.0
     is_left_behind = bool(caveats)
     if has_several_voters(inspection):
         caveats.append(
-            f"the backup includes this node's log up to entry {inspection.last.index}, so it may contain a few last "
-            "changes that the cluster has not committed"
+            f"the backup includes this node's log up to entry {inspection.last.index}. It lacks the cluster's later "
+            "changes if the node lags or gets none, as a spare does. It may also contain a few last changes that the "
+            "cluster has not committed"
         )
     caveats += unused_files(inspection, database)
-    return _Backup(manifest, caveats, inspection.members, is_left_behind)
+    return _Backup(manifest, caveats, inspection.members, is_left_behind, inspection.last.index, received)
+
+
+def _time_of_last_entry(directory: DataDirectory) -> float:
+    """When a running node got its last entry; 0 if that is in a closed segment, to which a restart gives a new time."""
+    used = [segment for segment in directory.segments if segment.last >= segment.first]
+    with suppress(OSError):  # the node has just closed it
+        if used and not used[-1].closed:
+            return directory.files.modified(used[-1].file)
+    return 0.0
 
 
 def _extract_past(console: Console, directory: str, database: str, path: str, moment: str, examine: Examine) -> _Backup:

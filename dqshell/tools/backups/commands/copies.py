@@ -195,8 +195,9 @@ def backup(
     this database and this cluster that it has named itself, and that still match their manifests. A backup stays if you
     have named or renamed it, or if it was made with --at.
 
-    If the new backup is damaged or incomplete, --keep deletes nothing, and the exit code is 1. It is also 1 if a file
-    cannot be deleted. With -f json, the field `deleted` lists the deleted files.
+    --keep deletes only if the new backup is sound, and is known to be at least as recent as the earlier ones. That may
+    not be so with --node or --directory, as for a spare. Otherwise it deletes nothing, and the exit code is 1. It is
+    also 1 if a file cannot be deleted. With -f json, the field `deleted` lists the deleted files.
 
     Every command that reads a compressed backup first unpacks it in $TMPDIR, so that folder needs room for the whole
     database.
