@@ -240,7 +240,8 @@ class Sandbox(SandboxRecord):
         node.id = _random_id()
         self.rewrite()
         try:
-            shutil.rmtree(node.home)
+            if os.path.lexists(node.home):  # the user may have moved it aside
+                shutil.rmtree(node.home)
             os.mkdir(node.home)
         except OSError as error:
             raise SandboxError(f"the data of node {number} cannot be deleted: {reason_of(error)}") from error
@@ -258,6 +259,12 @@ class Sandbox(SandboxRecord):
                     f"node {number} is paused", advice=f"`{self._command('resume', number)}` resumes it."
                 )
             raise SandboxError(f"node {number} is running already")
+        if not os.path.lexists(node.home):
+            raise SandboxError(
+                f"node {number} has no data directory: {node.home} is missing",
+                advice="Move the directory back. Or, to start the node without data and with a new id, first run:\n  "
+                + sandbox_command("wipe", self.directory, str(number)),
+            )
         if address is not None:
             port = address.removeprefix(f"{HOST}:")
             is_port = port.isdecimal() and 0 < int(port) < 1 << 16

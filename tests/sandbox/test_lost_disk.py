@@ -6,7 +6,9 @@ import pytest
 
 from dqshell.driver.node.connection import Connection
 from dqshell.sandbox.local import Sandbox
+from tests.cli.program import within
 from tests.conftest import UNHURRIED_MS, ClusterFactory
+from tests.facts import Facts
 from tests.sandbox.conftest import eventually, leader_of
 
 
@@ -47,3 +49,14 @@ def test_a_node_starts_on_another_port_and_can_be_wiped_when_it_has_ended(single
     single.stop(1)
     single.wipe(1)
     assert os.listdir(single.nodes[0].home) == []
+
+
+def test_a_node_whose_data_was_moved_aside_starts_anew_as_advised(single: Sandbox) -> None:
+    home, here = single.nodes[0].home, ("--dir", single.directory)
+    single.stop(1)
+    os.rename(home, f"{home}.old")
+    refused = within("sandbox", "start", "1", *here)
+    assert (refused.code, refused.stderr) == (1, Facts(home, "sandbox wipe"))
+    assert within("sandbox", "wipe", "1", *here).code == 0
+    assert within("sandbox", "start", "1", *here).code == 0
+    assert (members(single.addresses[0]), bool(os.listdir(f"{home}.old"))) == (set(), True)
