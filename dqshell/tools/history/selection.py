@@ -30,9 +30,10 @@ from ...data_directory.segments import Frames
 from ...driver.sessions.exactly_once.token import TABLE as SESSIONS
 from ...errors import Error, InterfaceError, Refused
 from ...node_data.places.data_places import DataPlace
+from ...node_data.places.file_times import plausible
 from ...node_data.places.packed import END_INDEX, PackedFolder
 from ...node_data.replay.moment import Moment
-from ...node_data.replay.timed_log import Log, open_newest, schema_changes
+from ...node_data.replay.timed_log import Log, elections, open_newest, schema_changes
 from ...shell_command import shell_command
 from ...sqltext.patterns import CLOSED_STRING
 from ...sqltext.quoting import fold, text_literal
@@ -411,7 +412,8 @@ def entry_of(log: Log, database: str, text: str, certain: int = 0) -> int:
     from before that time.
 
     Only the files tell times; those inside rows are no proof, because they may be old. So the time falls between the
-    ends of two segments, and is certain if no entry between them has changed the database. There are two exceptions:
+    end of a segment or an election, and the end of the next segment. It is certain if no entry between them has changed
+    the database. There are two exceptions:
 
     - The last of these entries counts as later, because it has the time of the file. That is not so in a closed
       segment, which the node may have closed much later.
@@ -421,6 +423,9 @@ def entry_of(log: Log, database: str, text: str, certain: int = 0) -> int:
         return log.check(int(text))
     time = inf if is_now(text) else beginning_of(text)
     log.check_has_entries()
+    is_archive = isinstance(log.files, PackedFolder)
+    if not is_archive:
+        certain = max(certain, _last_before_election(log, time))
     passed = max(bisect_right(log.times, time), bisect_right(log.ends, certain))  # segments that had ended by then
     index = max([certain, *log.ends[:passed]])
     end = min([*log.ends[passed:], log.last])
@@ -431,19 +436,33 @@ def entry_of(log: Log, database: str, text: str, certain: int = 0) -> int:
             advice=f"Only the entries {log.first} to {log.last} have survived the damage. To use the last of them, "
             f"give its number, {log.last}, in place of the time.",
         )
+    doubtful = [entry for entry in _writes(log, database) if index < entry <= end]
     if index < log.first:
+        # The time may well lie within the first segment if the node has deleted none, or still writes to it.
+        if doubtful and not is_archive and (log.first == 1 or open_segments(log.segments[:1])):
+            raise uncertain_time(log, database, text, index, doubtful)
         raise InterfaceError(
             f"the log has no entry that is known to be from before the time {text!r}",
             advice=f"The log has the entries {log.extent()}. Give the number of one in place of the time. To list "
             "them, run:\n  " + shell_command("dqshell", "history", "--", database),
         )
-    is_archive = isinstance(log.files, PackedFolder)
-    doubtful = [entry for entry in _writes(log, database) if index < entry <= end]
     if not doubtful or (is_archive and passed and time - log.times[passed - 1] <= _MAX_EARLINESS_SECONDS):
         return index
     if doubtful == [end] and (is_archive or open_segments([log.segments[passed]])):
         return index
     raise uncertain_time(log, database, text, index, doubtful)
+
+
+def _last_before_election(log: Log, time: float) -> int:
+    """The last entry before an election that the node had learned of by this time; 0 if the files tell of none."""
+    learned = elections(log.files)
+    last = 0
+    for event in log.events:
+        if event.elected and event.term in learned:
+            begin, end = log.bounds(event.index - 1)
+            if (begin or 0.0) <= plausible([learned[event.term], end])[0] <= time:  # a clock may have been wrong
+                last = event.index - 1
+    return last
 
 
 def _writes(log: Log, database: str) -> list[int]:

@@ -6,10 +6,14 @@ import time
 
 import pytest
 
+from dqshell.data_directory.segments import COMMAND
 from tests.cli.program import within
+from tests.conftest import UNHURRIED_MS
+from tests.data_directory.build import Home, segment
 from tests.facts import Facts
 from tests.tools.archive.recorded_node import RecordedNode
 from tests.tools.backups.test_every_backup import commands_in
+from tests.tools.history.recorded import Recorded
 
 COUNT = "SELECT count(*) FROM users"
 BEGIN, HOUR = 1_790_000_000, 3600
@@ -93,3 +97,35 @@ def test_a_state_is_not_too_early_either(tmp_path, source, seconds, entry):
     done = within("library", "SELECT 1", "--directory", str(tmp_path / source), "--at", f"@{BEGIN + seconds}")
     expected = (0, Facts(f"after entry {entry}")) if entry else (7, Facts("entries 8 to 14", "--at 7"))
     assert (done.code, done.stderr) == expected
+
+
+@pytest.mark.parametrize(
+    ("elected", "seconds", "code", "says"),
+    [
+        (BEGIN, 60, 7, Facts("uncertain", "entries 3 to 4", "--at 2")),
+        (BEGIN, -60, 7, Facts("uncertain", "entries 1 to 4")),
+        (BEGIN, 2 * HOUR, 0, Facts("after entry 4")),
+        (5, 60, 7, Facts("uncertain", "entries 1 to 4")),  # the machine had no clock yet
+    ],
+)
+def test_an_election_tells_a_time_within_the_only_segment(tmp_path, elected, seconds, code, says):
+    home, database = Home(tmp_path / "node", term=2), Recorded(tmp_path / "library")
+    entries = [(term, COMMAND, database.run(f"CREATE TABLE t{n} (a)")) for n, term in enumerate([1, 1, 2, 2])]
+    (home.path / "open-1").write_bytes(segment(entries) + bytes(4096))
+    os.utime(home.path / "open-1", (BEGIN + HOUR,) * 2)
+    os.utime(home.path / "metadata1", (elected,) * 2)
+    done = within("library", "SELECT 1", "--directory", str(home), "--at", f"@{BEGIN + seconds}")
+    assert (done.code, done.stderr) == (code, says)
+
+
+def test_a_node_that_has_joined_answers_after_an_election(fresh_cluster):
+    cluster = fresh_cluster(3, latency_ms=UNHURRIED_MS)
+    servers = "-s", ",".join(cluster.addresses)
+    assert within(*servers, "shop", "CREATE TABLE users (name); INSERT INTO users VALUES ('Ada')").code == 0
+    assert within(*servers, "transfer", "--yes", "--database", "shop", cluster.addresses[1]).code == 0
+    assert within(*servers, "shop", COUNT).code == 0
+    moment = f"@{time.time()}"
+    time.sleep(0.1)
+    assert within(*servers, "sql", "other", "CREATE TABLE t (a); INSERT INTO t VALUES (1)").code == 0
+    done = within("shop", COUNT, "-q", "--directory", cluster.nodes[1].home, "--at", moment)
+    assert (done.code, done.stdout, done.stderr) == (0, "1\n", "")
