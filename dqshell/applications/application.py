@@ -431,6 +431,10 @@ class Application:
         """
         return []
 
+    def has_corrected(self, recovery: RecoveryFacts) -> bool:
+        """Whether its files show that `correct_files` has succeeded in an earlier run. Raises OSError."""
+        return True
+
     def restore_files(self, directory: str, suffix: str) -> None:
         """Undo `correct_files`. Raises OSError."""
 

@@ -288,6 +288,10 @@ class _Family(Application):
         local_db.replace_raft_nodes(path, rows)
         return [path]
 
+    def has_corrected(self, recovery: RecoveryFacts) -> bool:
+        rows = {row[:3] for row in local_db.raft_nodes(local_db.path_of(recovery.directory))}
+        return rows == {(member.id, member.address, member.role) for member in recovery.kept}
+
     def restore_files(self, directory: str, suffix: str) -> None:
         path = local_db.path_of(directory)
         if os.path.exists(path + suffix):

@@ -206,6 +206,9 @@ class Microcluster(Application):
         small_files.append(patch, f"\n{_moving_sql(recovery)}\n".encode())
         return [daemon, truststore, patch]
 
+    def has_corrected(self, recovery: RecoveryFacts) -> bool:
+        return _moving_sql(recovery).encode() in small_files.read(_state_file(recovery.directory, _PATCH))
+
     def restore_files(self, directory: str, suffix: str) -> None:
         daemon, truststore, patch = (_state_file(directory, name) for name in (_DAEMON, _TRUSTSTORE, _PATCH))
         if os.path.exists(patch + suffix):  # the last copy that `correct_files` makes

@@ -15,9 +15,9 @@ from ...applications import PLAIN, Application
 from ...applications.member_facts import Tables
 from ...cluster.status.application_members import tables_of, tables_sql
 from ...data_directory.configuration import StoredMember
-from ...data_directory.directory_content import DataDirectory
+from ...data_directory.directory_content import DataDirectory, LogPosition
 from ...data_directory.recovered_log import find_flaw, recover_log
-from ...errors import Refused
+from ...errors import Error, Refused
 from ...node_data.inspection.diagnosis import ODD_ENTRY, WRONG_PAGES
 from ...node_data.inspection.inspect import own_member, read_and_check
 from ...node_data.places.data_owner import Owner, owner_of, why_running
@@ -50,8 +50,14 @@ class NodeDirectory:
     archived: Application | None = None  # the application that it seems to belong to; None for any other directory
     saved: SavedMember | None = None  # the member's files in it
     unusable: str = ""  # why the member's files cannot be read
-    # Set by `as_before_its_recovery`. The other fields then describe the archive that is kept beside the directory.
+    # Set by `as_before_its_recovery`. The other fields then describe the old data that is kept beside the directory.
     recovered_with: tuple[StoredMember, ...] = ()  # the members that the earlier recovery gave it
+    recovered_from: LogPosition | None = None  # the end of the log that this recovery used
+
+    @property
+    def ends_with_recovery(self) -> bool:
+        """Whether the last entry of its log is that of a recovery."""
+        return 0 < self.directory.recovered_at == self.directory.last.index
 
     @property
     def has_sound_databases(self) -> bool:
@@ -103,25 +109,45 @@ def read_node_directory(place: DataPlace, progress: ReportProgress = ignore) -> 
     return home
 
 
-def as_before_its_recovery(home: NodeDirectory, progress: ReportProgress = ignore) -> NodeDirectory:
-    """The archive that a directory was recovered from, if nothing has changed since; otherwise the directory itself.
+def as_before_its_recovery(
+    home: NodeDirectory, homes: Sequence[NodeDirectory], progress: ReportProgress = ignore
+) -> NodeDirectory:
+    """The directory as it was before its recovery, if its log has not changed since; otherwise the directory itself.
 
-    Only the archive knows the lost members, so only a plan that begins with it has the same steps again. Raises Error.
+    Only the old data knows the lost members, so only a plan that begins with it has the same steps again. The recovery
+    may have used the log of another of the `homes`. Raises Error.
     """
     present = home.directory
     if not home.path or isinstance(present.files, PackedFolder):
         return home
-    kept = next(filter(is_packed, copies_before(home.path)), None)
-    if not kept:
-        return home
-    archive = read_node_directory(DataPlace(kept, kept), progress)
-    if archive.directory.last.index + 1 != present.last.index:
-        return home
-    with explained("read", kept, sudo=True):
-        # Compare with a new recovery of the archive. Any term will do: dqshell up to 0.5.0 has written a lower one.
-        if find_flaw(replace(recover_log(archive.directory, present.members), last=present.last), present):
-            return home
-    return replace(archive, path=home.path, shown=home.shown, recovered_with=present.members)
+    copies = copies_before(home.path)
+    if archive := next(filter(is_packed, copies), None):
+        old = read_node_directory(DataPlace(archive, archive), progress)
+        if source := _source_of(present, [old, *homes]):
+            return replace(old, path=home.path, shown=home.shown, recovered_with=present.members, recovered_from=source)
+    if copies and copies[0] != archive and home.ends_with_recovery:
+        with suppress(Error):  # a recovery must be possible without the old data
+            old = read_node_directory(DataPlace(copies[0], copies[0]), progress)
+            if source := _source_of(present, [old, *homes]):
+                # The files beside a directory name its node only under the directory's own name.
+                old = replace(old, path=home.path, shown=home.shown, owner=home.owner, id=present.members[0].id)
+                names = {**old.names, **home.names}  # the application's files have the new addresses
+                return replace(old, names=names, recovered_with=present.members, recovered_from=source)
+    return home
+
+
+def _source_of(recovered: DataDirectory, homes: Sequence[NodeDirectory]) -> LogPosition | None:
+    """The end of the log of which `recovered` is exactly a recovery, if one of the `homes` has it. Raises Error."""
+    # A recovery keeps wrong pages as they are, so they show no change.
+    recovered = replace(recovered, damage=[finding for finding in recovered.damage if finding.kind != WRONG_PAGES])
+    for home in homes:
+        if home.directory.last.index + 1 == recovered.last.index and home.directory.has_all_pages:
+            with explained("read", home.shown, sudo=True):
+                # Compare with a new recovery. Any term will do: dqshell up to 0.5.0 has written a lower one.
+                log = replace(recover_log(home.directory, recovered.members), last=recovered.last)
+                if not find_flaw(log, recovered):
+                    return home.directory.last
+    return None
 
 
 def _application_tables(

@@ -90,7 +90,7 @@ def plan(
 def _choose_source(homes: Sequence[NodeDirectory]) -> NodeDirectory:
     """The directory whose log is used. Adds contradictions between the logs to their damage. Raises Error."""
     for home, odd in zip(homes, find_odd_entries([home.directory for home in homes]), strict=True):
-        if odd:
+        if odd and odd not in home.directory.damage:  # an earlier plan may have added it
             home.directory.damage.append(odd)
     source = max(homes, key=_merit)
     if not source.directory.last.index:

@@ -82,7 +82,7 @@ class Recovery:
         If the member's files are to be put back, the target must still have MEMBER, because the next steps unpack it.
         """
         target = self.target
-        if self.source is not target or target.recovered_with != self.after:
+        if (target.recovered_from, target.recovered_with) != (self.source.directory.last, self.after):
             return False
         return not (self.machine and self.machine.files) or os.path.exists(os.path.join(target.path, MEMBER))
 

@@ -173,8 +173,8 @@ def test_an_archive_that_was_recovered_with_the_next_term_gets_its_steps_again(t
 
 def test_history_has_the_terms_before_and_after_each_recovery(tmp_path):
     node = side(tmp_path / "old", 1, 1)
-    for _ in range(2):
-        assert within("recover", node, "--keep", "1", "--yes").code == 0
+    for move in (), ("--move", "1=n9.invalid:9"):
+        assert within("recover", node, "--keep", "1", *move, "--yes").code == 0
     rows = json.loads(within("history", "--directory", node, "-f", "json").stdout)
     terms = [(row["before"]["term"], row["after"]["term"]) for row in rows if row["change"] == "election"]
     assert terms == [(1, 1_000_001), (1_000_001, 2_000_001)]

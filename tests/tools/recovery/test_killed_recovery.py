@@ -17,7 +17,7 @@ from dqshell.tools.recovery import recover_directory
 from tests.cli.program import within
 from tests.config.machines import LXD
 from tests.facts import Facts
-from tests.tools.recovery.test_recovery import lxd_member
+from tests.tools.recovery.test_recovery import lxd_member, write_an_entry
 
 pytestmark = pytest.mark.usefixtures("no_route_out")
 
@@ -118,6 +118,7 @@ def test_a_recovery_after_a_killed_undo_is_what_the_next_undo_takes_back(home: P
 
 def test_an_interrupted_recovery_stays_if_the_node_has_written_since(home: Path) -> None:
     assert within(*RECOVER, str(home)).code == 0
-    (home / recover_directory.UNREPORTED).write_text("3")
+    (home / recover_directory.UNREPORTED).write_text("4")
+    write_an_entry(home)
     done = within(*RECOVER, str(home))
-    assert (done.code, last(home)) == (0, 5), done
+    assert (done.code, last(home)) == (0, 6), done

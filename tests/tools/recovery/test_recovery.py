@@ -9,13 +9,14 @@ import pytest
 import yaml
 
 from dqshell.data_directory.configuration import RaftConfiguration, StoredMember, encode_configuration
+from dqshell.data_directory.directory import read_directory
 from dqshell.data_directory.segments import COMMAND, CONFIGURATION, encode_frames
 from dqshell.node_data.places.data_places import DataPlace
 from dqshell.tools.recovery.node_directory import read_node_directory
 from dqshell.tools.recovery.planning import plan
 from tests.cli.program import within
 from tests.config.machines import LXD, MICROK8S, write
-from tests.data_directory.build import SIZE, Database, Home, segment
+from tests.data_directory.build import SIZE, Database, Home, command, page, segment
 from tests.facts import Facts
 from tests.tools.archive.recorded_node import RecordedNode
 from tests.tools.history.recorded import Recorded
@@ -33,6 +34,12 @@ def data(root: Path, path: str) -> Path:
     directory = root / path.lstrip("/")
     Home(directory).snapshot(3, members=MEMBERS)
     return directory
+
+
+def write_an_entry(directory: Path) -> None:
+    """Add a transaction to the log, as a node does that has run."""
+    last = read_directory(str(directory)).last
+    Home(directory, last.term).write(last.index + 1, [command("library", [3], [page(5)])], last.term)
 
 
 def app_files(directory: Path) -> None:

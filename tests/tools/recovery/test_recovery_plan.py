@@ -239,6 +239,7 @@ def test_a_deleted_database_is_an_obstacle_for_an_older_release(library, risks):
 def test_an_archive_is_recovered_again_if_its_files_for_the_member_have_gone(tmp_path, files, is_kept, is_written):
     found = plan(home(1))
     found.target.path, found.target.recovered_with = str(tmp_path), found.after
+    found.target.recovered_from = found.source.directory.last
     found.machine = SimpleNamespace(files=files)
     if is_kept:
         (tmp_path / MEMBER).touch()

@@ -54,13 +54,14 @@ from ....errors.classes import InterfaceError, Refused, reason_of
 from ....node_data.inspection.inspect import election_rank
 from ....node_data.places.data_owner import application_of
 from ....node_data.places.data_places import DataPlace, find_data
+from ....node_data.places.packed import PackedFolder
 from ....node_data.places.set_aside import copies_before, copies_replaced, suffix_of
 from ....output.console import Console
 from ....output.remaining_steps import step_lines
 from ....sandbox.node import installed_version
 from ....shell_command import shell_command
 from ....system.atomic_file import explained
-from ....wording import on_one_line
+from ....wording import listed, on_one_line
 from .. import recover_directory
 from ..node_directory import NodeDirectory, as_before_its_recovery, read_node_directory, running, unchanged
 from ..other_members import MemberAnswers, ask_members
@@ -140,9 +141,7 @@ def recover(
             recover_directory.put_back(directory)
     with find_data(paths) as places:
         homes = [_read_settled(console, place, dry_run) for place in places]
-        homes = [as_before_its_recovery(home, console.progress) for home in homes]
-        _check_application(homes, call.application, force)
-        recovery = plan(homes, nodes, moves, call.application, installed_version, call.environment.variables)
+        recovery = _plan(call, homes, nodes, moves, force)
         recovery.answers = _ask_all(call, recovery)
         _show_plan(call, recovery, dry_run)
         refusals = _check_dangers(console, recovery, dry_run, force)
@@ -152,10 +151,42 @@ def recover(
         recover_directory.check_replaceable(recovery.target.path)
         recovery.outdated_servers = outdated_servers(recovery, call.application, call.environment.variables)
         if recovery.is_written:  # only say again what is left to do
+            with suppress(OSError):  # as in `carry_out`, the steps then tell the user how to correct the files
+                if recovery.application.has_corrected(recovery.for_the_application):
+                    recovery.corrected = []
             call.show(_result(call, recovery, dry_run=False))
             _explain_steps(console, recovery)
         else:
             _carry_out(call, recovery, force)
+
+
+def _plan(call: Call, homes: list[NodeDirectory], keep: list[str], moves: dict[str, str], force: bool) -> Recovery:
+    """Plan the recovery. One that is already written is planned from the old data again, and so has the same steps.
+
+    Any other begins with the directories as they are, except that a recovered archive is recovered anew.
+    """
+    console = call.console
+    context = keep, moves, call.application, installed_version, call.environment.variables
+    earlier = [as_before_its_recovery(home, homes, console.progress) for home in homes]
+    _check_application(earlier, call.application, force)
+    if any(home.recovered_with for home in earlier):
+        with suppress(InterfaceError):  # --keep may name an address that only the earlier recovery has given
+            if (recovery := plan(earlier, *context)).is_written:
+                return recovery
+    homes = [
+        old if isinstance(old.directory.files, PackedFolder) else home for old, home in zip(earlier, homes, strict=True)
+    ]
+    for home in homes:
+        if home.ends_with_recovery:
+            caveat = (
+                f"{home.shown} is the result of an earlier recovery, so this one knows only the members that were kept "
+                "then. Any nodes that were left out must never start with their old data"
+            )
+            if home.path and copies_before(home.path):
+                undo = shell_command("dqshell", "recover", "--undo", home.shown)
+                caveat += f". If the earlier recovery was a mistake, first run:\n  {undo}"
+            console.caveat(caveat)
+    return plan(homes, *context)
 
 
 def _end_dry_run(call: Call, recovery: Recovery, refusals: list[str]) -> None:
@@ -392,7 +423,15 @@ def _undo(call: Call, directory: str, dry_run: bool) -> None:
         with unchanged([now, old]):
             console.confirm(f"Undo the recovery of {directory}")
     undone = _put_old_back(console, now, other)
-    call.show(result(f"{directory} is in the state before the recovery", kept_as=_as_named(directory, undone)))
+    has_earlier = bool(copies_before(directory))
+    state = f"{directory} is in the state before the {'last ' if has_earlier else ''}recovery"
+    call.show(result(state, kept_as=_as_named(directory, undone)))
+    if has_earlier and old.ends_with_recovery:
+        members = listed([member.address for member in old.directory.members])
+        console.caveat(
+            f"that state is the result of an earlier recovery, which has kept {members}. To undo that recovery, too, "
+            "run this command again"
+        )
     console.notice(f"the recovered directory is kept as {_as_named(directory, undone)}")
     _warn_shell(console, undone)
 
