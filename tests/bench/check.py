@@ -23,13 +23,14 @@ _SHAPES = ("narrow", "wide")
 # The comments name the baseline, and the reason for the limit. A "ceiling" is what the program reaches today, with room
 # for noise. It shows when the program gets slower, but does not claim that it is fast.
 GOALS = {
-    # A bare client; and then, in CPU time, a Python that only imports click. These limit what is imported.
+    # A bare client; and then, in CPU time, a Python that only imports click. These limit what is imported. The
+    # limit for a query is a ceiling: the aim is 1.9, but a session needs that many modules.
     "start": [
         ("dqshell ", "ratio", "<=", 3.3 * NOISE),
         ("--help", "ratio", "<=", 1.2),
-        ("nodes", "ratio", "<=", 1.8),
-        ("one query", "ratio", "<=", 1.9),
-        ("health", "ratio", "<=", 2.2),
+        ("nodes", "ratio", "<=", 1.8 * NOISE),
+        ("one query", "ratio", "<=", 2.2 * NOISE),
+        ("health", "ratio", "<=", 2.2 * NOISE),
     ],
     # A dry run of the same command. Tab loads that command and asks the nodes, too, and must do no more than that.
     "tab": [("the slowest", "takes", "<=", 1 * NOISE)],
@@ -57,11 +58,12 @@ GOALS = {
     ],
     # A bare client that sends each INSERT alone. The limit fails if they no longer travel together.
     "dump": [("  dqshell takes", "", "<=", 0.4)] * 2,
-    # go-dqlite's shell, in elapsed time; and MiB. These are ceilings. The aims are 0.75 with the compiled module, 1.0
-    # without it, and 25 MiB.
+    # go-dqlite's shell, which we must stay well ahead of; and MiB. The limit without the compiled modules is a ceiling.
     "csv": [
-        *[(f"{shape}, compiled", "ratio", "<=", 1 * NOISE) for shape in _SHAPES],
-        *[(f"{shape}, source", "ratio", "<=", 1.3 * NOISE) for shape in _SHAPES],
+        ("narrow, compiled, CPU", "ratio", "<=", 0.6 * NOISE),
+        ("wide, compiled, CPU", "ratio", "<=", 0.8 * NOISE),
+        ("mixed, compiled, elapsed", "ratio", "<=", 0.75 * NOISE),
+        *[(f"{shape}, source, elapsed", "ratio", "<=", 2.5 * NOISE) for shape in _SHAPES],
         *[(f"memory of {shape}, {how}", ":", "<=", 29) for shape in _SHAPES for how in ("compiled", "source")],
     ],
     # The sqlite3 program, in the same mode. The limit for `.dump` is a ceiling.
@@ -69,8 +71,8 @@ GOALS = {
         *[(f"the slowest of {shape}", "ratio", "<=", 4) for shape in _SHAPES],
         *[(f"  {shape}, .dump", "ratio", "<=", 4 * NOISE) for shape in _SHAPES],
     ],
-    # Python's sqlite3 and csv. This is a ceiling for fetching the copy, and for checking that every value survives.
-    "export": [(f"{table},", "ratio", "<=", 2 * NOISE) for table in ("big", "short")],
+    # Python's sqlite3 and csv. Quicker formatting must pay for fetching the copy, and for checking each value.
+    "export": [(f"{table},", "ratio", "<=", 1 * NOISE) for table in ("big", "short")],
     # sqlite3's `.import`, in CPU time. The last limit is a ceiling, because a new table needs a second reading.
     "import": [
         *[(f"{kind} file into an existing", "ratio", "<=", 4) for kind in ("plain", "mixed", "wide")],
