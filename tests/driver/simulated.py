@@ -10,9 +10,10 @@ import sqlite3
 import struct
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import closing, suppress
+from contextlib import closing, nullcontext, suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
+from threading import RLock
 from typing import Any
 
 import pytest
@@ -124,6 +125,8 @@ class SimulatedCluster:
         self.told = Told()
         self.network = Network(5.0, self._dial)
         self.streams: list[_Stream] = []
+        # A question's thread may outlive its test. Python crashes if a connection is closed while a thread uses it.
+        self.using_sqlite = RLock()
         self._faults: list[tuple[str, Fault | None]] = []
         self._opened: list[Session | sqlite3.Connection] = []
         self._referee: sqlite3.Connection | None = None
@@ -195,7 +198,8 @@ class SimulatedCluster:
     def close(self) -> None:
         self._faults.clear()
         for one in self._opened:
-            one.close()
+            with self.using_sqlite if isinstance(one, sqlite3.Connection) else nullcontext():
+                one.close()
 
     def _dial(self, address: str, deadline: float) -> Any:
         if address in self.down:
@@ -263,7 +267,8 @@ class _Stream:
     def close(self) -> None:
         if self.database is not None:
             self._cluster.was_cut |= any(isinstance(one, bytes) for one in self._coming)
-            self.database.close()
+            with self._cluster.using_sqlite:
+                self.database.close()
         self._coming = [END]
         self.database = None
 
@@ -316,7 +321,8 @@ class _Stream:
 
     def _answer(self, request: Any) -> list[bytes]:
         try:
-            answer = self._response(request)
+            with self._cluster.using_sqlite:
+                answer = self._response(request)
         except sqlite3.Error as error:
             answer = Failure(getattr(error, "sqlite_errorcode", 1), str(error))
         if isinstance(answer, list):
