@@ -85,7 +85,8 @@ def test_a_wait_that_ends_with_the_first_search_keeps_its_answers(
     cluster.kill(3)
     for named in cluster.addresses[:2]:  # a dead one, and the survivor
         done = within("-s", named, "--wait", "1", "db", "SELECT 1", XDG_STATE_HOME=str(tmp_path))
-        assert (done.code, "2 of 3" in done.stderr, "kill -9" in done.stderr) == (3, True, False), done
+        has_answered = any(f"{cluster.addresses[1]}: {said}" in done.stderr for said in ("knows no", "says that"))
+        assert (done.code, has_answered, "kill -9" in done.stderr) == (3, True, False), done
 
 
 @pytest.mark.parametrize("are_new", [True, False])
