@@ -10,5 +10,6 @@ returns the `Renderer` for their mode, which then gets the rows of one result, a
     literals           SQL
     sheet, tabulated   xlsx, and the formats of the package tabulate
 
-value_text.py converts single values for all of them. formulas.py keeps a spreadsheet from running a text.
+conversions.py turns a REAL or a blob into text for all of them, and value_text.py makes a text safe for a terminal.
+formulas.py keeps a spreadsheet from running a text.
 """

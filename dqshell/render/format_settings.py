@@ -73,7 +73,7 @@ class Settings:
         self.max_width: int | None = None  # the width of the screen, into which the mode auto fits a result
         self.cell_width: Callable[[str], int] = cell_width  # how wide a text is on a terminal
         # For values that readers may misunderstand:
-        self.blobs = ""  # "hex", "base64", "text", or "" for the mode's own way (see values.blob_text)
+        self.blobs = ""  # "hex", "base64", "text", or "" for the mode's own way (see conversions.blob_text)
         self.big_integers_as_text = False  # quote integers that many readers round; csv and tsv put ' before them
         # "text": csv and tsv put ' before what a spreadsheet would run. "pipe": only before what looks marked already.
         self.formulas = ""  # or "formula", for no marks; "" if nothing was chosen
