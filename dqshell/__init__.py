@@ -1,3 +1,3 @@
 """Operator's shell and cluster admin tool for dqlite, the replicated SQLite."""
 
-__version__ = "2.0.0"
+__version__ = "3.0.0"
