@@ -89,6 +89,10 @@ class Failures:
     def add(self, error: Error, place: InputPlace | None) -> bool:
         """Report an error with advice. Returns whether to go on."""
         error = with_advice(error, self._executor.session, self._console, self._position.reads_script)
+        if error.stays and self.is_on_a_copy:  # its advice would leave out the part that only the copy has
+            error = error.amended(
+                advice="That work was done only on the copy. Correct the cause, and rehearse the whole script again."
+            )
         is_interrupt = isinstance(error, (Interrupted, Abandoned))
         if is_interrupt:
             self.interrupted = True

@@ -121,6 +121,21 @@ def test_the_hint_of_a_refused_rebuild_is_to_correct_the_whole_script(shop, data
     assert shop(database, "SELECT count(*) FROM users JOIN cards ON user = id").stdout == "3\n"
 
 
+@pytest.mark.parametrize(
+    "script",
+    [
+        ".import -H names.csv users",
+        r"\copy users FROM names.csv CSV HEADER",
+        "INSERT OR FAIL INTO users (name) VALUES ('Cy'), ('Ada')",
+    ],
+)
+def test_the_hint_never_counts_on_work_that_only_the_copy_has(shop, database, script):
+    Path("names.csv").write_text("id,name,seen\n3,Cy,\n4,Di,\n5,Ada,\n6,Ed,\n")
+    done = shop(database, "--dry-run", script)
+    assert (done.code, re.findall("--skip|resume|repeat", done.stderr)) == (1, [])
+    assert shop(database, "SELECT count(*) FROM users").stdout == "2\n"
+
+
 def test_new_violations_of_foreign_keys_are_named_and_old_ones_are_not(shop, database):
     done = shop(database, "--dry-run", "PRAGMA foreign_keys=OFF; DELETE FROM users WHERE id = 1")
     assert done.code == 1
