@@ -215,16 +215,18 @@ def test_seconds_may_have_a_unit(run):
     assert run("config --wait 500ms").code == 2
 
 
-def test_a_file_that_was_taken_for_a_database_is_read_as_the_hint_says(run):
-    assert run("backup copy.db").code == 0
-    [name] = re.findall(r"name it as (\S+)", run("copy.db 'SELECT title FROM books'", DQSHELL_CREATE="").stderr)
+@pytest.mark.parametrize(
+    "line",
+    [
+        "'my copy.db' 'SELECT title FROM books'",
+        "-s {servers} './my copy.db' 'SELECT title FROM books'",
+        "export './my copy.db' books",
+    ],
+)
+def test_a_file_that_was_taken_for_a_database_is_read_as_the_hint_says(run, servers, line):
+    assert run("backup 'my copy.db'").code == 0
+    [name] = re.findall(r"`dqshell (.+)`", run(line.format(servers=servers), DQSHELL_CREATE="").stderr)
     assert run(f"{name} 'SELECT title FROM books'").stdout == "Emma\n"
-
-
-def test_a_path_beside_the_option_for_servers_gets_a_hint_that_ends(run, servers):
-    assert run("backup copy.db").code == 0
-    hint = run(f"-s {servers} ./copy.db 'SELECT title FROM books'", DQSHELL_CREATE="").stderr
-    assert "name it as ./copy.db without -s" in hint
 
 
 def test_the_option_of_psql_makes_one_transaction(run):

@@ -28,6 +28,7 @@ from typing import Protocol
 from ...config import settings
 from ...errors import ProgrammingError, Refused
 from ...errors.classes import NotSent
+from ...shell_command import exact_command
 from ...sqltext.statement import Statement
 from ...system.deadline import Deadline
 from ...system.module_log import ModuleLog
@@ -209,7 +210,7 @@ class Creation:
                 )
             elif os.path.isfile(self._database):
                 path = self._database if "/" in self._database else f"./{self._database}"
-                advice = f"To read the file of that name, name it as {path} without -s or -C."
+                advice = f"To open the file of that name, run `{exact_command('dqshell', path)}`."
             raise ProgrammingError(f"there is no database {self._database!r}{reason}", advice=advice)
         self._check_name()
         self._announce()
