@@ -79,10 +79,11 @@ class Manifest:
     cluster: Mapping[str, str] = field(default_factory=dict)  # the addresses of the members, by their ids in hex
     content: str = ""  # a checksum that is the same for the same pages, however they were copied and compressed
     entry: int = 0  # the last one in the log of the directory that it came from; a node tells none over the network
+    term: int = 0  # of that entry
 
     def fields(self) -> dict[str, object]:
         """What is stored and shown. Unused fields are left out, because a release rejects those that it lacks."""
-        optional = ("lacks", "name", "host", "cluster", "content", "entry")
+        optional = ("lacks", "name", "host", "cluster", "content", "entry", "term")
         return {name: value for name, value in asdict(self).items() if value or name not in optional}
 
     def stored(self) -> bytes:

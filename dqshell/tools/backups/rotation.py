@@ -20,6 +20,7 @@ from itertools import count
 from time import gmtime, strftime
 from typing import NamedTuple
 
+from ...data_directory.directory_content import LogPosition
 from ...data_directory.header import FREE_LIST_OFFSET, HEADER_SIZE, VERSIONS_OFFSET
 from ...driver.routing.cluster_identity import Identified, descends_from, distinctive, keys, same_cluster
 from ...errors import Error
@@ -78,11 +79,11 @@ def content_of(path: str) -> str:
         return file_digest(file, lambda: sha256(header)).hexdigest()
 
 
-def describe(path: str, manifest: Manifest, members: Iterable[Identified], content: str, entry: int) -> Manifest:
+def describe(path: str, manifest: Manifest, members: Iterable[Identified], content: str, last: LogPosition) -> Manifest:
     """The manifest of a new backup, with what `perhaps_newer` and `survey` need."""
     cluster = {f"{member.id:x}": member.address for member in members}
     name, host = os.path.basename(path), os.uname().nodename
-    return replace(manifest, name=name, host=host, cluster=cluster, content=content, entry=entry)
+    return replace(manifest, name=name, host=host, cluster=cluster, content=content, entry=last.index, term=last.term)
 
 
 def enrol(path: str, manifest: Manifest) -> None:
@@ -96,8 +97,9 @@ def perhaps_newer(path: str, manifest: Manifest, received: float) -> list[str]:
     """The earlier backups that may have newer data than the one at `path`, which is from a directory. Raises Error.
 
     The files of a spare or a removed node look like those of a voter in an idle cluster, so each backup needs a proof:
-    it has the same content, or it ends with no later entry, or it was finished before the node got its last entry.
-    `received` is the time of that, or 0 if it is unknown.
+    it has the same content, or its log is no newer, or it was finished before the node got its last entry. `received`
+    is the time of that, or 0 if it is unknown. As in an election, the terms decide before the lengths of two logs. So
+    a recovered node is newer than the nodes that were left out.
     """
     earlier = _earlier(path, manifest, OtherBackups())
     same = [old for old in earlier if old.manifest.content == manifest.content]
@@ -105,9 +107,13 @@ def perhaps_newer(path: str, manifest: Manifest, received: float) -> list[str]:
     known_until = max([received, *(old.finished for old in same if old.manifest.role == "leader")])
 
     def is_no_newer(old: _Enrolled) -> bool:
-        return old.manifest.entry <= manifest.entry if old.manifest.entry else old.finished < known_until
+        return _last(old.manifest) <= _last(manifest) if old.manifest.entry else old.finished < known_until
 
     return [old.path for old in earlier if old not in same and not is_no_newer(old)]
+
+
+def _last(manifest: Manifest) -> LogPosition:
+    return LogPosition(manifest.term, manifest.entry)
 
 
 def survey(path: str, manifest: Manifest, keep: int, progress: ReportProgress) -> OtherBackups:
@@ -178,7 +184,7 @@ def _is_regular(path: str) -> bool:
 def _enrolled(path: str, manifest: Manifest) -> _Enrolled:
     members = [ServerInfo(int(id, 16), str(address), VOTER) for id, address in manifest.cluster.items()]
     order = str(manifest.time), os.stat(path).st_mtime_ns, manifest.name
-    return _Enrolled(path, order, replace(manifest, entry=int(manifest.entry)), members)
+    return _Enrolled(path, order, replace(manifest, entry=int(manifest.entry), term=int(manifest.term)), members)
 
 
 def _is_of_same_cluster(older: _Enrolled, newer: _Enrolled) -> bool:

@@ -324,6 +324,24 @@ def test_a_node_that_gets_no_changes_replaces_no_newer_backup(fresh_cluster, tmp
         folder.empty()
 
 
+def test_after_a_recovery_the_survivor_is_newer_than_a_longer_log_that_was_left_out(fresh_cluster, tmp_path):
+    cluster = fresh_cluster(latency_ms=STEADY_LATENCY_MS)
+    folder = Folder(tmp_path / "backups", cluster, "shop")
+    left, survivor, _ = cluster.nodes
+    folder.write(survivor)
+    cluster.stop(2)
+    for _ in range(8):
+        folder.write(left)
+    cluster.stop(1)
+    cluster.stop(3)
+    folder.new("--directory", str(left.home))
+    assert within("recover", "--yes", str(survivor.home), "--keep", survivor.address).code == 0
+    cluster.start(2)
+    folder.write(survivor)
+    folder.replaces_all("--directory", str(survivor.home))
+    folder.replaces_none("--directory", str(left.home))
+
+
 def test_a_follower_that_misses_the_roll_call_deletes_nothing(folder, cluster, monkeypatch):
     folder.new()
     with cluster.network.connect(cluster.addresses[0]) as connection:
