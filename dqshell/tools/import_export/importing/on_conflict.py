@@ -83,8 +83,9 @@ class _TableKeys:
             self.keys.append(_UniqueKey([(quoted(table.primary_key[0]), "BINARY")], table.primary_key))
         statements = {entry.name: entry.sql for entry in objects if entry.kind == "index"}
         for index in sorted(indexes, key=lambda index: index.origin != "pk"):
-            if index.is_unique:
-                self.keys.append(self._key_of(index, statements.get(index.name, "")))
+            # An index on a constant only limits the number of rows, and tells no record from another.
+            if index.is_unique and (key := self._key_of(index, statements.get(index.name, ""))).columns:
+                self.keys.append(key)
 
     def _formula(self, generated_column: str) -> str:
         words = in_parentheses(after_keyword("AS", self._definition.column(fold(generated_column))))

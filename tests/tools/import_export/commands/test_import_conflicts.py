@@ -159,6 +159,16 @@ def test_values_stay_exact_and_large_ones_crash_no_node(sql, load):
     sql("DROP TABLE t")
 
 
+def test_an_index_that_allows_only_one_row_of_a_kind_is_no_key(sql, load):
+    """LXD 6.10 has one on its identities."""
+    sql("CREATE TABLE t(name TEXT NOT NULL UNIQUE, kind INT, n); CREATE UNIQUE INDEX one ON t((1)) WHERE kind = 1")
+    sql("INSERT INTO t VALUES ('a', 1, 1), ('b', 2, 1)")
+    assert load("name,kind,n a,1,2 b,2,2 c,2,2", "update").code == 0
+    assert load("name,kind,n d,1,3", "update").code == 1
+    assert load("kind,n 1,3", "update").stderr == Facts("lacks", "name")
+    assert sql("SELECT * FROM t ORDER BY name") == ["a|1|2", "b|2|2", "c|2|2"]
+
+
 @pytest.mark.parametrize(
     "schema",
     [
