@@ -191,6 +191,19 @@ def test_a_backup_with_its_manifest(stored, cluster, database):
     assert [(key, type(today[key])) for key in today][: len(before)] == [(key, type(before[key])) for key in before]
 
 
+def test_a_backup_in_a_folder_counts_among_those_that_are_kept(four):
+    [backup] = Path(copy("7a2ec544/backups")).glob("*.zst")
+    output(*on(four), "restore", "--yes", str(backup), "lib")
+    assert output(*on(four), "lib", ROWS) == STORED_ROWS
+    manifest = Path(f"{backup}.json")
+    members = {f"{node.id:x}": node.address for node in four.nodes}
+    manifest.write_text(json.dumps(json.loads(manifest.read_text()) | {"cluster": members}))
+    output(*on(four), "backup", "lib", "backups", "--keep", "2")
+    assert backup.exists()
+    output(*on(four), "backup", "lib", "backups", "--keep", "2")
+    assert not backup.exists()
+
+
 def test_a_backup_that_was_tampered_with_fails_verification():
     copy("0ea4518/backup.db.json")
     backup = Path(copy("0ea4518/backup.db"))
@@ -298,6 +311,15 @@ def test_a_drained_voter(four):
     output(*on(four), "undrain", "--yes", four.addresses[1])
     assert (nodes(four, "role"), nodes(four, "weight")) == (["voter", "voter", "voter", "spare"], [0, 0, 0, 0])
     assert list(Path("dqshell/drained").glob("*.json")) == []
+
+
+def test_a_drain_whose_record_has_its_marker(four, monkeypatch):
+    monkeypatch.setenv("SUDO_USER", "ada")  # the marker names her
+    set_weight(four.addresses[3], stored_weight("7a2ec544", "drain"))
+    install("7a2ec544/drained", four)
+    assert nodes(four, "drained") == [False, False, False, True]
+    output(*on(four), "undrain", "--yes", four.addresses[3])  # without the record, this needs --force
+    assert (nodes(four, "drained"), nodes(four, "weight")) == ([False] * 4, [0] * 4)
 
 
 def test_a_drained_spare_whose_record_has_no_roles(four):
