@@ -38,7 +38,7 @@ class Node:
         self.stop = Event()
         self._kubectl = kubectl
         self._provisioned: set[Path] = set()
-        self._pod_addresses = cycle(f"198.51.100.{number}" for number in range(1, 255))
+        self._pod_addresses = cycle([f"198.51.100.{number}" for number in range(1, 255)])  # threads share no generator
 
     def _ask(self, method: str, path: str, body: Any) -> Any:
         """None if it has failed. On a busy machine, the server may even drop a connection."""
