@@ -31,6 +31,17 @@ def test_a_transaction_with_long_values_or_definitions_is_taken_back(tmp_path):
             assert now == wanted, index
 
 
+def test_a_value_under_a_partial_index_comes_back_in_the_order_that_the_manual_advises(tmp_path):
+    table = "CREATE TABLE t(id INTEGER PRIMARY KEY, main)", "CREATE UNIQUE INDEX one ON t(main) WHERE main"
+    history = History(tmp_path, (*table, "INSERT INTO t VALUES (1, 1), (2, 0)"))
+    history.commit("UPDATE t SET main = 0", "UPDATE t SET main = 1 WHERE id = 2")
+    lines = list(history.script(2))
+    assert history.run(lines) == refused("t 1")
+    takes, gives = (place for place, line in enumerate(lines) if line.startswith("UPDATE"))
+    lines[takes], lines[gives] = lines[gives], lines[takes]
+    assert history.run(lines) == undone("+t(1, 1)", "+t(2, 0)", "-t(1, 0)", "-t(2, 1)")
+
+
 HARD = (
     "CREATE TABLE t(k TEXT PRIMARY KEY, v, up TEXT REFERENCES t(k) ON DELETE CASCADE)",
     "CREATE UNIQUE INDEX one ON t(v)",
