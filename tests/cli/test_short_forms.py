@@ -229,6 +229,12 @@ def test_a_file_that_was_taken_for_a_database_is_read_as_the_hint_says(run, serv
     assert run(f"{name} 'SELECT title FROM books'").stdout == "Emma\n"
 
 
+def test_the_path_of_a_file_never_becomes_the_name_of_a_database(run):
+    assert run("backup copy.db").code == run("export books -H -o books.csv").code == 0
+    done = run("import ./copy.db books.csv more -H")
+    assert (done.code, "./copy.db is a file" in done.stderr) == (7, True)
+
+
 def test_the_option_of_psql_makes_one_transaction(run):
     assert run("-1 'DELETE FROM books; SELECT nope'").code == 1
     assert run("export books").stdout == "1,Emma\n"

@@ -239,6 +239,11 @@ class Creation:
                 f"this server would confuse a database {self._database!r} with {self._other!r}",
                 advice="Choose another name. Servers since 1.15.0 compare whole names.",
             )
+        if "/" in self._database and os.path.isfile(self._database):
+            raise Refused(
+                f"{self._database} is a file on this machine, and not a database of the cluster",
+                advice="Name a database of the cluster. dqshell does not change SQLite files.",
+            )
 
     def _make(self, connection: Connection) -> None:
         _log.info("creating the database on %s", connection.address)
