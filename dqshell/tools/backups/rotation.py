@@ -20,7 +20,7 @@ from itertools import count
 from time import gmtime, strftime
 from typing import NamedTuple
 
-from ...data_directory.directory_content import LogPosition
+from ...data_directory.directory_content import NOTHING, LogPosition
 from ...data_directory.header import FREE_LIST_OFFSET, HEADER_SIZE, VERSIONS_OFFSET
 from ...driver.routing.cluster_identity import Identified, descends_from, distinctive, keys, same_cluster
 from ...errors import Error
@@ -107,7 +107,7 @@ def perhaps_newer(path: str, manifest: Manifest, received: float) -> list[str]:
     known_until = max([received, *(old.finished for old in same if old.manifest.role == "leader")])
 
     def is_no_newer(old: _Enrolled) -> bool:
-        return _last(old.manifest) <= _last(manifest) if old.manifest.entry else old.finished < known_until
+        return old.finished < known_until or NOTHING < _last(old.manifest) <= _last(manifest)
 
     return [old.path for old in earlier if old not in same and not is_no_newer(old)]
 

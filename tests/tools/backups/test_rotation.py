@@ -341,6 +341,13 @@ def test_after_a_recovery_the_survivor_is_newer_than_a_longer_log_that_was_left_
     folder.replaces_all("--directory", str(survivor.home))
     folder.replaces_none("--directory", str(left.home))
 
+    cluster.stop(2)
+    assert within("recover", "--undo", "--yes", str(survivor.home)).code == 0
+    for number in 1, 2, 3:
+        cluster.start(number)
+    folder.write(survivor)
+    folder.new("--keep", "1", "--directory", str(survivor.home))  # its term is lower again, but its change is later
+
 
 def test_a_follower_that_misses_the_roll_call_deletes_nothing(folder, cluster, monkeypatch):
     folder.new()
