@@ -231,7 +231,7 @@ def test_a_file_that_was_taken_for_a_database_is_read_as_the_hint_says(run, serv
 
 def test_the_path_of_a_file_never_becomes_the_name_of_a_database(run):
     assert run("backup copy.db").code == run("export books -H -o books.csv").code == 0
-    done = run("import ./copy.db books.csv more -H")
+    done = run("import ./copy.db books.csv more -H", DQSHELL_CREATE="")
     assert (done.code, "./copy.db is a file" in done.stderr) == (7, True)
 
 
