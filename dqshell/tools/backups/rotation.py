@@ -20,7 +20,6 @@ from itertools import count
 from time import gmtime, strftime
 from typing import NamedTuple
 
-from ...data_directory.directory_content import NOTHING, LogPosition
 from ...data_directory.header import FREE_LIST_OFFSET, HEADER_SIZE, VERSIONS_OFFSET
 from ...driver.routing.cluster_identity import Identified, descends_from, distinctive, keys, same_cluster
 from ...errors import Error
@@ -29,6 +28,7 @@ from ...system.atomic_file import AtomicFile, explained
 from ...system.compression import ENDINGS
 from ...system.progress import ReportProgress
 from ...wire.messages import VOTER, ServerInfo
+lazy from ...data_directory.directory_content import NOTHING, LogPosition
 
 _AFTER_DATABASE = rf"-\d{{8}}T\d{{6}}Z(_\d+)?\.db(\.({'|'.join(ENDINGS)}))?"
 
@@ -79,11 +79,13 @@ def content_of(path: str) -> str:
         return file_digest(file, lambda: sha256(header)).hexdigest()
 
 
-def describe(path: str, manifest: Manifest, members: Iterable[Identified], content: str, last: LogPosition) -> Manifest:
+def describe(
+    path: str, manifest: Manifest, members: Iterable[Identified], content: str, entry: int, term: int
+) -> Manifest:
     """The manifest of a new backup, with what `perhaps_newer` and `survey` need."""
     cluster = {f"{member.id:x}": member.address for member in members}
     name, host = os.path.basename(path), os.uname().nodename
-    return replace(manifest, name=name, host=host, cluster=cluster, content=content, entry=last.index, term=last.term)
+    return replace(manifest, name=name, host=host, cluster=cluster, content=content, entry=entry, term=term)
 
 
 def enrol(path: str, manifest: Manifest) -> None:

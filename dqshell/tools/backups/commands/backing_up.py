@@ -25,7 +25,6 @@ from ....commands.data.node_to_copy import check_one_cluster, from_leader
 from ....commands.framework.call import Call
 from ....commands.framework.juju_models import application_with_models
 from ....commands.framework.result import CommandResult
-from ....data_directory.directory_content import NOTHING, DataDirectory, LogPosition
 from ....data_directory.source import PIECE_BYTES
 from ....driver import STANDBY, VOTER, Connection
 from ....driver.routing.cluster_identity import Identified
@@ -60,6 +59,7 @@ from ....wording import counted, readable_size
 from .. import rotation
 from ..obstacles import ONLY_A_PART, Findings, advice_after_backup
 from ..sqlite_file import SqliteFile
+lazy from ....data_directory.directory_content import DataDirectory
 lazy from ....node_data.inspection.inspect import has_several_voters
 lazy from ....node_data.inspection.losses import unused_files
 lazy from ....node_data.places.data_places import find_data
@@ -78,7 +78,8 @@ class _Backup(NamedTuple):
     caveats: Sequence[str] = ()
     members: Sequence[Identified] = ()  # of its cluster, if they are known; none with --at
     is_left_behind: bool = False  # its node gets no changes, or has not caught up
-    last: LogPosition = NOTHING  # the last entry of the log, if it was made from a directory
+    entry: int = 0  # the last one in the log, if it was made from a directory
+    term: int = 0  # of that entry
     received: float = 0.0  # when the node got that entry, in seconds since 1970; 0 if that is unknown
 
 
@@ -172,7 +173,7 @@ def _why_unfit(path: str, copy: _Backup, content: Findings, described: Manifest)
         return Error("the new backup is from a node that gets no changes, or may lag behind", advice=_USE_THE_LEADER)
     if not copy.members:
         return Error("the new backup is from an unknown cluster")
-    if copy.last != NOTHING and (newer := rotation.perhaps_newer(path, described, copy.received)):
+    if copy.entry and (newer := rotation.perhaps_newer(path, described, copy.received)):
         return Error(
             f"the new backup may have older data than {_first_of(newer)}",
             advice=f"A spare, a removed node and a stopped one get no changes. {_USE_THE_LEADER} If you are sure that "
@@ -184,7 +185,7 @@ def _why_unfit(path: str, copy: _Backup, content: Findings, described: Manifest)
 def _settle_in_folder(call: Call, path: str, copy: _Backup, content: _Content, keep: int | None) -> list[Error]:
     """Enrol a new backup unless it is unfit, delete the old ones, and show the result. Returns what has failed."""
     console, manifest = call.console, copy.manifest
-    described = rotation.describe(path, manifest, copy.members, content.checksum, copy.last)
+    described = rotation.describe(path, manifest, copy.members, content.checksum, copy.entry, copy.term)
     try:
         unfit = _why_unfit(path, copy, content, described)
     except Error as error:  # the folder cannot be listed
@@ -467,7 +468,8 @@ def _extract(console: Console, directory: str, database: str, path: str, examine
             "cluster has not committed"
         )
     caveats += unused_files(inspection, database)
-    return _Backup(manifest, caveats, inspection.members, is_left_behind, inspection.last, received)
+    last = inspection.last
+    return _Backup(manifest, caveats, inspection.members, is_left_behind, last.index, last.term, received)
 
 
 def _time_of_last_entry(directory: DataDirectory) -> float:
